@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
 	"sync"
@@ -163,7 +162,7 @@ func (w *walker) verify(h *record.Header) error {
 			return err
 		}
 		b = b[:min(int64(len(b)), end-at)]
-		sum = crc32.Update(sum, castagnoli, b)
+		sum = record.UpdateCRC(sum, b)
 		at += int64(len(b))
 	}
 	if sum != h.CRC {

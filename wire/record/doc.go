@@ -16,6 +16,7 @@
 // in the cases that the comment on Check lists.
 //
 //	header.go    the header, and functions that change it in place; Next, which splits off the first batch
+//	crc.go       the checksum; crc_amd64.go computes it faster for large batches
 //	record.go    reading records: Reader and Iterate
 //	check.go     validation of produced batches
 //	marker.go    transaction markers

@@ -2,7 +2,6 @@ package record
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -182,18 +181,6 @@ func Next(b []byte) (h Header, batch, rest []byte, err error) {
 		return h, nil, b, ErrTruncated
 	}
 	return h, b[:size:size], b[size:], nil
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// VerifyCRC reports whether the checksum of a whole batch is right.
-func VerifyCRC(batch []byte) bool {
-	return len(batch) >= HeaderBytes &&
-		crc32.Checksum(batch[AttributesAt:], castagnoli) == binary.BigEndian.Uint32(batch[CRCAt:])
-}
-
-func setCRC(batch []byte) {
-	binary.BigEndian.PutUint32(batch[CRCAt:], crc32.Checksum(batch[AttributesAt:], castagnoli))
 }
 
 // SetBaseOffset sets the offset of the first record. The CRC does not cover it.

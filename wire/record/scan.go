@@ -2,7 +2,6 @@ package record
 
 import (
 	"fmt"
-	"hash/crc32"
 	"io"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -156,7 +155,7 @@ func (s *scanner) verify(at int64, h *Header) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		sum = crc32.Update(sum, castagnoli, b)
+		sum = UpdateCRC(sum, b)
 		at += int64(n)
 	}
 	return sum == h.CRC, nil
