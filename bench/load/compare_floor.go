@@ -8,7 +8,7 @@ import (
 )
 
 // sideBySideScenario compares Troupe with the floor broker, the minimal broker in bench/floor. It also compares Troupe's
-// native listener with its Kafka listener.
+// native listener with its Kafka listener, and three replicas with one.
 func sideBySideScenario() scenario {
 	return comparisonScenario(scenario{
 		name: "side-by-side", short: "Run Troupe and the minimal broker in bench/floor in turns, and print the ratios of their results",
@@ -60,7 +60,22 @@ func floorComparisons(built builds) (all []comparison) {
 			measure: sampleProduceAndConsume, quantities: []quantity{produceCPU, consumeCPU},
 		})
 	}
-	return all
+	return append(all, replicasComparison(built, false), replicasComparison(built, true))
+}
+
+// replicasComparison compares the CPU time of three brokers with three replicas and that of one broker. The three brokers get a third of the
+// records, so both sides write the same number of bytes.
+func replicasComparison(built builds, durable bool) comparison {
+	replicated := func(ctx context.Context, c client, s *system, w workload) (sample, error) {
+		w.replicas, w.records = 3, w.records/3
+		return sampleProduce(ctx, c, s, w)
+	}
+	return comparison{
+		name: "replicas, " + records(1000, 6) + ", " + durability(durable), load: largeBatches(1000, 6),
+		base:    side{name: "1 replica", client: franz{}, start: built.troupeStarter(1, durable)},
+		tests:   []side{{name: "3 replicas", client: franz{}, start: built.troupeStarter(3, durable), run: replicated}},
+		measure: sampleProduce, quantities: []quantity{produceCPU}, warm: true,
+	}
 }
 
 // largeBatches returns a workload in which the clients send records as fast as the broker accepts them. The workload runs long enough for a
