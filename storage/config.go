@@ -26,11 +26,8 @@ type LogConfig struct {
 	MinDirtyRatio    float64       // min.cleanable.dirty.ratio
 
 	// With Fsync (durability=fsync), each append calls RequestSync. Without it, the directory's background goroutine (the
-	// keeper) requests the syncs.
+	// keeper) requests a sync once in every CheckpointInterval.
 	Fsync bool
-	// SyncInterval (flush.ms) is how long records may stay unsynced without Fsync. The keeper requests syncs only once in every
-	// CheckpointInterval, so a shorter SyncInterval has the same effect as that interval. A sealed segment never waits for SyncInterval.
-	SyncInterval time.Duration
 	// Salvage decides what OpenLog does if damage prevents recovery. Without Salvage, OpenLog returns an error. With
 	// Salvage, it truncates the log at the damage, and Log.LostDurable returns true. Set Salvage only if another
 	// replica has the lost records.
@@ -83,7 +80,6 @@ func DefaultLogConfig() LogConfig {
 		DeleteRetention:    24 * time.Hour,
 		MinDirtyRatio:      0.5,
 		Fsync:              true,
-		SyncInterval:       time.Second,
 	}
 }
 
@@ -94,8 +90,6 @@ func (c LogConfig) Validate() error {
 		return fmt.Errorf("segment.bytes is %d: want 1 to %d", c.SegmentBytes, math.MaxInt32)
 	case c.SegmentAge <= 0:
 		return fmt.Errorf("segment.ms is %s: want more than 0", c.SegmentAge)
-	case c.SyncInterval < 0:
-		return fmt.Errorf("flush.ms is %s: want 0 or more", c.SyncInterval)
 	case c.IndexIntervalBytes < 0:
 		return fmt.Errorf("index.interval.bytes is %d: want 0 or more", c.IndexIntervalBytes)
 	case c.MinCompactionLag < 0:

@@ -194,13 +194,7 @@ func (k *keeper) advanceRecoveryPoint(l *Log) bool {
 		return true
 	}
 	flushed := l.FlushedOffset()
-	switch {
-	case flushed >= l.EndOffset():
-		l.unsyncedTicks = 0
-	case l.syncCanWait(flushed):
-		l.unsyncedTicks++
-	default:
-		l.unsyncedTicks = 0
+	if flushed < l.EndOffset() {
 		k.dir.syncer.request(l)
 	}
 	if err := l.saveForRecovery(); err != nil {
@@ -210,21 +204,6 @@ func (k *keeper) advanceRecoveryPoint(l *Log) bool {
 	l.removeReplaced(flushed)
 	k.dir.setRecoveryPoint(l, flushed)
 	return flushed == l.EndOffset()
-}
-
-// syncCanWait reports whether the records from the flushed offset on may stay unsynced until the next tick. Only records of the active
-// segment may: compaction skips unsynced segments, and recovery reads and rewrites all unsynced records. Files with damaged parts of the
-// log also need a sync before they can be removed (refill.go).
-func (l *Log) syncCanWait(flushed wire.Offset) bool {
-	cfg := l.config.Load()
-	// The oldest record may have been appended right after the last tick that did not count it.
-	ageAtNextTick := time.Duration(l.unsyncedTicks+2) * l.dir.cfg.CheckpointInterval
-	if cfg.Fsync || ageAtNextTick > cfg.SyncInterval {
-		return false
-	}
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return flushed >= l.active().base && len(l.aside) == 0
 }
 
 // saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery

@@ -62,9 +62,6 @@ type Log struct {
 	stamped       int64       // the last append time that was saved, ms; see appended_at.go
 	stampedIn     *segment    // the segment of the batch with this append time
 
-	// Used by the keeper alone.
-	unsyncedTicks int64 // number of ticks that found unsynced records since the keeper last requested a sync
-
 	mu               sync.RWMutex
 	segments         []*segment // never empty; only the last one grows
 	epochs           []EpochStart

@@ -61,6 +61,6 @@ func logConfigOf(c metadata.TopicConfig, tp wire.TopicPartition) storage.LogConf
 		// Compaction skips the active segment. So a new segment must begin before max.compaction.lag.ms has passed.
 		cfg.SegmentAge = min(cfg.SegmentAge, c.MaxCompactionLag)
 	}
-	cfg.Fsync, cfg.SyncInterval = c.Fsync && !planted.AckBeforeFsync, c.SyncInterval
+	cfg.Fsync = c.Fsync && !planted.AckBeforeFsync
 	return cfg
 }

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
-	"slices"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
@@ -32,7 +30,7 @@ func kafkaComparisons(built builds) (all []comparison) {
 		c.name = fmt.Sprintf("%d brokers, %s, %s", brokers, name, durability(durable))
 		c.load.idempotent, c.load.replicas = true, int16(brokers)
 		c.base = side{name: "Kafka " + built.kafka.Version, client: franz{}, start: built.kafkaStarter(brokers, durable)}
-		c.tests = slices.Insert(c.tests, 0, side{name: "Troupe", client: franz{}, start: built.troupeStarter(brokers, durable)})
+		c.tests = []side{{name: "Troupe", client: franz{}, start: built.troupeStarter(brokers, durable)}}
 		if brokers == 1 {
 			c.name = fmt.Sprintf("1 broker, %s, %s", name, durability(durable))
 			c.tests = append(c.tests, built.floorSide(durable))
@@ -46,14 +44,10 @@ func kafkaComparisons(built builds) (all []comparison) {
 		}{{1, 100, 1}, {1, 1000, 4}, {3, 1000, 6}} {
 			load := largeBatches(of.bytes, of.partitions)
 			load.records /= int64(of.brokers)
-			c := comparison{
+			add(records(of.bytes, of.partitions), of.brokers, durable, comparison{
 				load: load, warm: true, measure: sampleProduceAndConsume,
 				quantities: []quantity{produceRate, produceCPU, consumeRate, consumeCPU, memory},
-			}
-			if of.brokers == 1 && !durable {
-				c.tests = []side{built.withoutBackgroundSyncs()}
-			}
-			add(records(of.bytes, of.partitions), of.brokers, durable, c)
+			})
 		}
 		for _, connections := range []int{1, 100, 1000} {
 			load := largeBatches(1000, 16)
@@ -79,11 +73,4 @@ func kafkaComparisons(built builds) (all []comparison) {
 		load: withOld, measure: sampleOldRecords, quantities: []quantity{consumeP99, addedP99},
 	})
 	return all
-}
-
-// withoutBackgroundSyncs returns one Troupe broker with Kafka's default of flush.ms. Like Kafka and the floor broker, it leaves it to the
-// kernel to write the page cache to the disk. With its own default, Troupe syncs once a second, and so does more for durability than they do.
-func (b builds) withoutBackgroundSyncs() side {
-	never := fmt.Sprint("log.flush.interval.ms=", int64(math.MaxInt64))
-	return side{name: "Troupe with Kafka's flush.ms", client: franz{}, start: b.troupeStarter(1, false, "--set", never)}
 }

@@ -165,10 +165,6 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Doc: "The durability of a new topic, if the request does not give one: fsync or replicated.",
 	},
 	{
-		Name: "log.flush.interval.ms", Type: wire.TypeLong, Unset: true, Update: PerBroker,
-		Doc: "After how many milliseconds the records of topics with durability=replicated are synced to disk. Without a value, after 1000.",
-	},
-	{
 		Name: "message.max.bytes", Type: wire.TypeInt, Default: "1048588", validate: between(0, maxMessageBytes), Update: PerBroker,
 		Doc: "The largest record batch that is accepted, in bytes.",
 	},

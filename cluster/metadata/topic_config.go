@@ -26,7 +26,6 @@ type TopicConfig struct {
 	DeleteRetention    time.Duration // delete.retention.ms
 	MinDirtyRatio      float64       // min.cleanable.dirty.ratio
 	Fsync              bool          // durability=fsync; otherwise replicated
-	SyncInterval       time.Duration // flush.ms
 	MinISR             int           // min.insync.replicas, which can exceed the number of replicas
 	UncleanElection    bool
 	DeadLetters        bool               // share groups can copy dead letters to the topic
@@ -143,8 +142,6 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.SegmentAge = durationOrMax(number())
 	case "segment.jitter.ms":
 		c.SegmentJitter = durationOrMax(number())
-	case "flush.ms":
-		c.SyncInterval = durationOrMax(number())
 	case "index.interval.bytes":
 		c.IndexIntervalBytes = int(number())
 	case "min.insync.replicas":

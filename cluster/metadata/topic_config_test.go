@@ -57,7 +57,7 @@ func TestTopicConfigCombinesSettingsAndDefaults(t *testing.T) {
 	got.Limits = nil
 	want := TopicConfig{
 		RetentionAge: 168 * time.Hour, RetentionBytes: -1, SegmentBytes: 1 << 30, SegmentAge: 168 * time.Hour,
-		IndexIntervalBytes: 4096, Fsync: true, SyncInterval: time.Second, MinISR: 1,
+		IndexIntervalBytes: 4096, Fsync: true, MinISR: 1,
 		Delete: true, MaxCompactionLag: math.MaxInt64, DeleteRetention: 24 * time.Hour, MinDirtyRatio: 0.5,
 	}
 	if got != want {

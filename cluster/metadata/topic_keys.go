@@ -160,9 +160,8 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 		Doc: "No effect: the configuration durability determines when records are synced to disk.",
 	},
 	{
-		Name: "flush.ms", Type: wire.TypeLong, Default: "1000", Synonyms: synonym("log.flush.interval.ms"),
-		// Kafka: by default never syncs the active segment. Troupe does so each second, which limits the loss at a power cut.
-		Doc: "With durability=replicated: after how many milliseconds records are synced to disk. A smaller value than 1000 counts as 1000. When a new segment begins, the previous one is synced without this delay.",
+		Name: "flush.ms", Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.flush.interval.ms"), Effect: NoEffect,
+		Doc: "No effect: the configuration durability determines when records are synced to disk.",
 	},
 	{
 		Name: "file.delete.delay.ms", Type: wire.TypeLong, Default: "60000", Synonyms: synonym("log.segment.delete.delay.ms"), Effect: NoEffect,
