@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 	"log"
 	"os"
 	"slices"
@@ -11,24 +10,22 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// Positions of the fields in a record batch v2. The checksum covers the field "attributes" and everything after it. The base
-// offset and the leader epoch come earlier, so setting them does not change the checksum.
+// Positions of the fields in a record batch v2. The checksum does not cover the base offset and the leader epoch, so
+// they can be set without a new checksum.
 const (
 	atLength      = 8
 	atLeaderEpoch = 12
 	atMagic       = 16
-	atCRC         = 17
-	atAttributes  = 21
 	atLastDelta   = 23
 	headerBytes   = 61
 	beforeLength  = 12 // bytes that the length field does not count
 )
 
 const bytesPerIndexEntry = 4096
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // The type partition is a log in a file. The mutex guards the fields below it, and append() holds it while writing to the file.
 // Reads and syncs of the file do not take the mutex. The fields "file" and "syncs" never change.
@@ -47,8 +44,7 @@ type indexEntry struct{ offset, position int64 }
 
 // append() validates a batch, sets its base offset and writes it. It changes the batch.
 func (p *partition) append(batch []byte) (base int64, err *kerr.Error) {
-	if len(batch) < headerBytes || batch[atMagic] != 2 ||
-		crc32.Checksum(batch[atAttributes:], castagnoli) != binary.BigEndian.Uint32(batch[atCRC:]) {
+	if len(batch) < headerBytes || batch[atMagic] != 2 || !record.VerifyCRC(batch) {
 		return -1, kerr.CorruptMessage
 	}
 	records := int64(binary.BigEndian.Uint32(batch[atLastDelta:])) + 1

@@ -12,6 +12,7 @@ import (
 func sideBySideScenario() scenario {
 	return comparisonScenario(scenario{
 		name: "side-by-side", short: "Run Troupe and the minimal broker in bench/floor in turns, and print the ratios of their results",
+		long:    "It also compares Troupe's native listener with its Kafka listener, and three replicas with one.",
 		example: "side-by-side --only '1 KB.*fsync'",
 	}, 5, func(ctx context.Context, b *bench) ([]comparison, error) {
 		troupe, err := b.troupe(ctx)

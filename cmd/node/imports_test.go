@@ -109,7 +109,7 @@ var mayImport = map[string][]string{
 	"bench/history":             {},
 	"bench/testbed":             {},
 	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed"},
-	"bench/floor":               {},
+	"bench/floor":               {"wire/record"}, // only for the CRC, so that the limit includes the fastest code for it
 	"bench/kafkanodes":          {"bench/testbed"},
 	"bench/chaos/inject":        {"wire", "wire/peer", "storage"},
 	"bench/chaos/page":          {"wire", "bench/chaos", "bench/history", "bench/measure"},

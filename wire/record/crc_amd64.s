@@ -7,14 +7,14 @@
 // never faults.
 #define AHEAD 1024
 
-// ADD8 adds 8 bytes of each lane to the lane's register. The CPU executes the three instructions at the same time.
+// ADD8 adds 8 bytes of each lane to the state of that lane (AX, BX, CX). The CPU executes the three instructions at the same time.
 #define ADD8(at) \
 	CRC32Q (at)(SI), AX                   \
 	CRC32Q (at+const_laneBytes)(SI), BX   \
 	CRC32Q (at+2*const_laneBytes)(SI), CX
 
-// func laneSums(first uint32, block *[blockBytes]byte) (a, b, c uint32)
-TEXT ·laneSums(SB), NOSPLIT, $0-28
+// func laneStates(first uint32, block *[blockBytes]byte) (a, b, c uint32)
+TEXT ·laneStates(SB), NOSPLIT, $0-28
 	MOVL first+0(FP), AX
 	XORL BX, BX
 	XORL CX, CX
