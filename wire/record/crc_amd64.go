@@ -10,7 +10,8 @@ import (
 
 // This file computes the CRC-32C of large batches, in blocks of 96 KiB. A large batch is usually no longer in the fast caches of the CPU
 // when it is checked. Package crc32 then spends most of its time waiting for memory, because it jumps between short ranges of the batch.
-// The code here divides a block into three long ranges, called lanes, and requests their bytes in advance. BenchmarkCRC compares the two.
+// The code here divides a block into three long ranges, called lanes, and prefetches their bytes: it asks the CPU to load them
+// before they are needed. BenchmarkCRC compares this code with package crc32.
 //
 // The state of a CRC is the 32 bits that the computation carries from byte to byte. The checksum is the state with all bits inverted.
 const (
@@ -18,17 +19,17 @@ const (
 	blockBytes = 3 * laneBytes
 )
 
-// laneStates returns the state after each of the three lanes of a block. The first lane begins with the state in the parameter "first".
+// laneStates returns the state after each of the three lanes of a block. The first lane begins with the state in the parameter "start".
 // The other two begin with 0.
 //
 //go:noescape
-func laneStates(first uint32, block *[blockBytes]byte) (a, b, c uint32)
+func laneStates(start uint32, block *[blockBytes]byte) (a, b, c uint32)
 
 // updateBlocks adds all whole blocks at the beginning of b to a checksum. It returns the new checksum and the remaining bytes.
 func updateBlocks(sum uint32, b []byte) (newSum uint32, rest []byte) {
 	for cpu.X86.HasSSE42 && len(b) >= blockBytes {
-		// A CRC is linear. So the state after two lanes is the XOR of two states: that of the second lane alone, and that of the
-		// first lane with a lane of zeros after it.
+		// A CRC is linear, so the state after the lanes A and B is afterZeroLane(state of A) XOR (state of B). Three lanes need this
+		// formula twice.
 		first, second, third := laneStates(^sum, (*[blockBytes]byte)(b))
 		sum = ^(afterZeroLane(afterZeroLane(first)^second) ^ third)
 		b = b[blockBytes:]
@@ -39,7 +40,8 @@ func updateBlocks(sum uint32, b []byte) (newSum uint32, rest []byte) {
 // afterZeroLane returns what a state becomes after a lane of zeros.
 func afterZeroLane(state uint32) (after uint32) {
 	for i := range zeroLaneBits {
-		after ^= zeroLaneBits[i] & -(state >> i & 1) // the mask has all bits if the state has bit i, and otherwise none
+		mask := -(state >> i & 1) // all ones if bit i is set, otherwise 0
+		after ^= zeroLaneBits[i] & mask
 	}
 	return after
 }

@@ -13,9 +13,9 @@
 	CRC32Q (at+const_laneBytes)(SI), BX   \
 	CRC32Q (at+2*const_laneBytes)(SI), CX
 
-// func laneStates(first uint32, block *[blockBytes]byte) (a, b, c uint32)
+// func laneStates(start uint32, block *[blockBytes]byte) (a, b, c uint32)
 TEXT ·laneStates(SB), NOSPLIT, $0-28
-	MOVL first+0(FP), AX
+	MOVL start+0(FP), AX
 	XORL BX, BX
 	XORL CX, CX
 	MOVQ block+8(FP), SI
