@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -48,5 +49,20 @@ func (b *bed) prepareFranzGo(ctx context.Context) (string, error) {
 		return "", err
 	}
 	source = filepath.Join(source, "pkg", "kgo")
+	if err := os.WriteFile(filepath.Join(source, "troupe_main_test.go"), []byte(franzGoTestMain), 0o600); err != nil {
+		return "", err
+	}
 	return source, b.buildTests(ctx, source)
 }
+
+// franzGoTestMain is a file that is added to the tests of franz-go. Their function adm() asks the broker which features it has. Some parallel
+// tests check for a feature without calling adm(). If such a test ran first, it would skip itself.
+const franzGoTestMain = `package kgo
+
+import "testing"
+
+func TestMain(m *testing.M) {
+	adm()
+	m.Run()
+}
+`
