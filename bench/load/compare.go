@@ -17,7 +17,7 @@ import (
 // The type comparison runs one workload on several systems in turns, and compares some quantities. These rules make it fair:
 //
 //   - All systems have the same workload, file system and durability. They also have the same client, except where the comparison
-//     is about clients, the native listener or transactions. The comparison of replicas changes the workload; see replicasComparison.
+//     is about clients, the native listener or transactions. Where three replicas are compared with one, they get a third of the records.
 //   - Each run starts new processes on empty directories, and writes at most 1.2 GB. The page cache can then reuse the memory of
 //     earlier runs. With more data, the page cache would also need memory that the kernel has never used, and each write would take
 //     several times longer.

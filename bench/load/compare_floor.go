@@ -8,7 +8,7 @@ import (
 )
 
 // sideBySideScenario compares Troupe with the floor broker, the minimal broker in bench/floor. It also compares Troupe's
-// native listener with its Kafka listener, and three replicas with one.
+// native listener with its Kafka listener, and a topic with three replicas with a topic that has one replica.
 func sideBySideScenario() scenario {
 	return comparisonScenario(scenario{
 		name: "side-by-side", short: "Run Troupe and the minimal broker in bench/floor in turns, and print the ratios of their results",

@@ -13,7 +13,7 @@ import (
 // The code here divides a block into three long ranges, called lanes, and prefetches their bytes: it asks the CPU to load them
 // before they are needed. BenchmarkCRC compares this code with package crc32.
 //
-// The state of a CRC is the 32 bits that the computation carries from byte to byte. The checksum is the state with all bits inverted.
+// A CRC is computed byte by byte. Its state is the intermediate result, which has 32 bits. The checksum is the last state, inverted.
 const (
 	laneBytes  = 32 << 10
 	blockBytes = 3 * laneBytes
@@ -25,7 +25,7 @@ const (
 //go:noescape
 func laneStates(start uint32, block *[blockBytes]byte) (a, b, c uint32)
 
-// updateBlocks adds all whole blocks at the beginning of b to a checksum. It returns the new checksum and the remaining bytes.
+// updateBlocks continues a checksum over b, in blocks of 96 KiB. It returns the new checksum, and the last bytes of b that fill no block.
 func updateBlocks(sum uint32, b []byte) (newSum uint32, rest []byte) {
 	for cpu.X86.HasSSE42 && len(b) >= blockBytes {
 		// A CRC is linear, so the state after the lanes A and B is afterZeroLane(state of A) XOR (state of B). Three lanes need this
@@ -37,7 +37,7 @@ func updateBlocks(sum uint32, b []byte) (newSum uint32, rest []byte) {
 	return sum, b
 }
 
-// afterZeroLane returns what a state becomes after a lane of zeros.
+// afterZeroLane continues a CRC from the given state over 32 KiB of zeros (one lane), and returns the new state.
 func afterZeroLane(state uint32) (after uint32) {
 	for i := range zeroLaneBits {
 		mask := -(state >> i & 1) // all ones if bit i is set, otherwise 0
@@ -46,7 +46,7 @@ func afterZeroLane(state uint32) (after uint32) {
 	return after
 }
 
-// zeroLaneBits[i] is what the state with only bit i becomes after a lane of zeros.
+// zeroLaneBits is the lookup table of afterZeroLane. Entry i is the result for the state 1<<i.
 var zeroLaneBits = func() (table [32]uint32) {
 	zeros := make([]byte, laneBytes)
 	for i := range table {
