@@ -183,8 +183,9 @@ func (l *Log) checkMarker(s *segment, a AbortedTransaction) error {
 	if h.BaseOffset != a.Marker || h.Producer != a.Producer || !h.Control() {
 		return errIndex
 	}
-	w := newWalker(f, s.base, position, size, lookupWindow)
+	w := l.walk(f, s, size, lookupWindow)
 	defer w.close()
+	w.skipTo(position, h.BaseOffset)
 	m, err := w.marker(&h)
 	if err == nil && (m == nil || m.Commit) {
 		err = errIndex

@@ -49,9 +49,9 @@ func (l *Log) endOfLent(v view, records *wire.Records, upTo wire.Offset) wire.Of
 	if err != nil {
 		return upTo
 	}
-	w, matches := newWalkerAt(entry, records.File, v.s.base, v.size, lookupWindow)
+	w := l.walk(records.File, v.s, v.size, lookupWindow)
 	defer w.close()
-	if !matches {
+	if w.skipToEntry(entry) != nil {
 		return upTo
 	}
 	for w.pos < position {

@@ -265,7 +265,7 @@ func (c *compaction) countSegment(s source) (records int64, err error) {
 		return 0, err
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, 0, s.size, lookupWindow)
+	w := c.log.walk(f, s.segment, s.size, lookupWindow)
 	defer w.close()
 	for w.pos < s.size {
 		h, err := w.header()

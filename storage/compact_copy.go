@@ -87,7 +87,7 @@ func (c *compaction) copySegment(o *output, s source, marked *marks, top, keyedF
 		return false, err
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, 0, s.size, scanWindow)
+	w := c.log.walk(f, s.segment, s.size, scanWindow)
 	defer w.close()
 	for first := int64(0); ; {
 		h, err := w.header()

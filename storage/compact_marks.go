@@ -89,7 +89,7 @@ type markStart struct {
 // stretches() returns the positions from which mark() reads a segment, in ascending order. mark() begins with the last of
 // them.
 func (c *compaction) stretches(f *openFile, s *segment, size int64, floor wire.Offset) ([]markStart, error) {
-	w := newWalker(f, s.base, 0, size, scanWindow)
+	w := c.log.walk(f, s, size, scanWindow)
 	defer w.close()
 	var starts []markStart
 	records := int64(0)
@@ -113,9 +113,9 @@ func (c *compaction) stretches(f *openFile, s *segment, size int64, floor wire.O
 
 // batches() returns the batches that begin in the first markStretch bytes after start.position.
 func (c *compaction) batches(f *openFile, s *segment, size int64, start markStart, list []locatedBatch) ([]locatedBatch, error) {
-	w := newWalker(f, s.base, start.position, size, scanWindow)
+	w := c.log.walk(f, s, size, scanWindow)
 	defer w.close()
-	w.next = start.offset
+	w.skipTo(start.position, start.offset)
 	for first := start.first; len(list) == 0 || w.pos-start.position < markStretch; {
 		h, err := w.header()
 		switch {

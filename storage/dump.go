@@ -257,7 +257,7 @@ func dumpFile(fsys FS, name string, opts DumpOptions, visit func(Dumped) error) 
 }
 
 func dumpSegment(f File, name string, base wire.Offset, size int64, opts DumpOptions, visit func(Dumped) error) error {
-	w := newWalker(f, base, 0, size, scanWindow)
+	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
 	for {
 		h, err := w.header()

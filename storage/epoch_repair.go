@@ -245,7 +245,7 @@ func (l *Log) rebuildEpochs(durable wire.Offset) error {
 		if err != nil {
 			return err
 		}
-		w := newWalker(f, s.base, 0, s.size, scanWindow)
+		w := l.walk(f, s, s.size, scanWindow)
 		h, err := w.header()
 		for ; err == nil; h, err = w.header() {
 			last := l.lastEpoch()

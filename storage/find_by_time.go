@@ -110,8 +110,9 @@ func (l *Log) timestampInSegment(s *segment, size int64, timestamp int64) (recor
 	if err != nil {
 		return none, h, ignoreEOF(err)
 	}
-	w := newWalker(f, s.base, position, size, lookupWindow)
+	w := l.walk(f, s, size, lookupWindow)
 	defer w.close()
+	w.skipTo(position, h.BaseOffset)
 	for {
 		h, err := w.header()
 		if err != nil {
@@ -258,7 +259,7 @@ func (l *Log) largestInBatch(f *openFile, s *segment, size int64, from, start wi
 // largestBatch returns the last offset of the batch with the largest timestamp, if this timestamp is above largestSoFar.
 // It ignores batches that are not completely between start and upTo.
 func (l *Log) largestBatch(f *openFile, s *segment, size int64, start, upTo wire.Offset, largestSoFar int64) (wire.Offset, error) {
-	w := newWalker(f, s.base, 0, size, lookupWindow)
+	w := l.walk(f, s, size, lookupWindow)
 	defer w.close()
 	best := wire.NoOffset
 	for {

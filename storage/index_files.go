@@ -184,8 +184,11 @@ func (l *Log) checkTimeEntry(s *segment, e timeEntry, n int) error {
 		return err
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, int64(below.position), s.size, lookupWindow)
+	w := l.walk(f, s, s.size, lookupWindow)
 	defer w.close()
+	if err := w.skipToEntry(below); err != nil {
+		return err
+	}
 	h, err := w.seek(s.base + wire.Offset(e.offset))
 	if err != nil {
 		return err
@@ -215,7 +218,7 @@ func (l *Log) rebuild(s *segment) error {
 		if err != nil {
 			return err
 		}
-		err = indexWalk(&x, f, s.base, size, l.config.Load().IndexIntervalBytes)
+		err = l.indexWalk(&x, f, s, size)
 		f.Release()
 		if isReadError(err) {
 			return err
@@ -258,15 +261,17 @@ func (x *indexes) mergeAppended(old *indexes, size int64) {
 	x.sinceEntry = max(x.sinceEntry, old.sinceEntry)
 }
 
-func indexWalk(x *indexes, f io.ReaderAt, base wire.Offset, size int64, interval int) error {
-	w := newWalker(f, base, 0, size, lookupWindow)
+// indexWalk adds the batches in the first size bytes of a segment to x. It returns the error that ended the walk, usually io.EOF.
+func (l *Log) indexWalk(x *indexes, f io.ReaderAt, s *segment, size int64) error {
+	w := l.walk(f, s, size, lookupWindow)
 	defer w.close()
+	interval := l.config.Load().IndexIntervalBytes
 	for {
 		h, err := w.header()
 		if err != nil {
 			return err
 		}
-		x.add(&h, base, w.pos, interval)
+		x.add(&h, s.base, w.pos, interval)
 		w.advance(&h)
 	}
 }

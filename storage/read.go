@@ -201,12 +201,9 @@ func (l *Log) locate(f *openFile, s *segment, offset wire.Offset, size int64) (i
 		if err != nil {
 			return 0, record.Header{}, err
 		}
-		w := newWalker(f, s.base, int64(entry.position), size, lookupWindow)
-		h, err := w.header()
-		if err == nil && entry.position > 0 && s.relative(h.LastOffset()) != entry.offset {
-			err = errIndex
-		}
-		if err == nil {
+		w := l.walk(f, s, size, lookupWindow)
+		var h record.Header
+		if err = w.skipToEntry(entry); err == nil {
 			h, err = w.seek(offset)
 		}
 		position, next := w.pos, w.next
@@ -254,9 +251,9 @@ func (l *Log) verifiedLength(f *openFile, v view, position, length int64, offset
 	if known {
 		return length, nil
 	}
-	w := newWalker(f, v.s.base, position, v.size, scanWindow)
+	w := l.walk(f, v.s, v.size, scanWindow)
 	defer w.close()
-	w.next = offset
+	w.skipTo(position, offset)
 	transactional := false
 	for w.pos < position+length {
 		h, err := w.header()

@@ -143,31 +143,33 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 	defer f.Release()
 	var entry indexEntry
 	s.indexes, entry = l.loadIndexesBelow(s, r.durable)
-	w, matches := newWalkerAt(entry, f, s.base, s.size, scanWindow)
+	w := l.walk(f, s, s.size, scanWindow)
 	defer w.close()
-	if !matches {
+	if w.skipToEntry(entry) != nil {
 		s.indexes = newIndexes()
 		l.dir.keeper.reindex(l, s)
 	}
 	checkedFrom := int64(-1)
 	for {
-		h, err := w.header()
+		reached := w.pos
+		h, err := r.read(w)
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		if err == nil && h.LastOffset() >= r.durable {
-			if err = w.verify(&h); err == nil && checkedFrom < 0 {
-				checkedFrom = w.pos
-			}
+		if isReadError(err) {
+			return 0, err
 		}
 		if err != nil {
-			if isReadError(err) {
-				return 0, err
-			}
 			if err := r.handleInvalid(i, f, w, &h, err); err != nil {
 				return 0, err
 			}
+			if w.pos < reached {
+				return r.scanSegment(i) // the indexes already had the batch that is now removed
+			}
 			break
+		}
+		if h.LastOffset() >= r.durable && checkedFrom < 0 {
+			checkedFrom = w.pos
 		}
 		s.indexes.add(&h, s.base, w.pos, l.config.Load().IndexIntervalBytes)
 		if h.LastOffset() >= r.durable {
@@ -191,6 +193,36 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 		l.dirDirty = true
 	}
 	return w.next, nil
+}
+
+// read() returns the header of the walker's current batch, or the reason why the batch cannot stay in the log.
+func (r *recovery) read(w *walker) (record.Header, error) {
+	h, err := w.header()
+	if err == nil && h.LastOffset() >= r.durable {
+		err = w.verify(&h)
+	}
+	last := w.segment == r.l.active() && w.pos+int64(h.Size()) == w.limit
+	if err == nil && last && w.followsGap(&h) && h.NextOffset() != r.durable {
+		err = r.judgeLastAfterGap(w.next)
+	}
+	return h, err
+}
+
+var errUnconfirmed = errors.New("the last batch follows a gap, and its base offset may be damaged")
+
+// judgeLastAfterGap decides about the last batch of the log if a gap precedes it, and the batch does not end at the recovery
+// point. The gap begins at the offset "from". Either the base offset of the batch is damaged, or the log was copying a
+// compacted log. No later batch shows which is the case (see walk_blame.go).
+func (r *recovery) judgeLastAfterGap(from wire.Offset) error {
+	switch cfg := r.l.config.Load(); {
+	case r.truncated:
+		return nil // the batch was not the last one before the truncation
+	case !cfg.Compact && from < r.durable:
+		return errMoved // the batch was synced, and ended at the recovery point
+	case cfg.Salvage:
+		return errUnconfirmed // another replica has the batch
+	}
+	return nil
 }
 
 // rewrite() writes part of a file again to the same place. After a failed sync, the bytes may be only in the page cache.
@@ -228,6 +260,9 @@ func (l *Log) addEpoch(h *record.Header) {
 // unless LogConfig.Salvage allows the loss.
 func (r *recovery) handleInvalid(i int, f *openFile, w *walker, h *record.Header, reason error) error {
 	l, s := r.l, r.l.segments[i]
+	if errors.Is(reason, errUnconfirmed) {
+		return r.removeUnconfirmed(f, w)
+	}
 	damaged := w.next < r.durable
 	if !damaged && r.sameBoot {
 		followed, err := r.hasLaterBatches(i, f, w, h, reason)
@@ -254,6 +289,19 @@ func (r *recovery) handleInvalid(i int, f *openFile, w *walker, h *record.Header
 	if !damaged {
 		l.dir.log.Info("torn tail truncated: its write was never finished", "topic", l.ref.Topic, "partition", l.ref.Partition,
 			"file", l.file(s.base, logSuffix), "offset", w.next, "from", w.pos, "to", s.size, "err", inWords(reason))
+	}
+	r.truncated = true
+	return l.truncateSegment(s, f, w.pos, w.next)
+}
+
+// removeUnconfirmed removes the last batch of the log, whose base offset may be damaged. The batch may also be intact and
+// committed. So the replica does not count as complete until it has copied the batch again.
+func (r *recovery) removeUnconfirmed(f *openFile, w *walker) error {
+	l, s := r.l, w.segment
+	l.dir.log.Info("last batch removed, and copied again from the leader", "topic", l.ref.Topic, "partition", l.ref.Partition,
+		"file", l.file(s.base, logSuffix), "offset", w.next, "err", errUnconfirmed)
+	if err := l.saveLossMarker(w.next); err != nil {
+		return err
 	}
 	r.truncated = true
 	return l.truncateSegment(s, f, w.pos, w.next)

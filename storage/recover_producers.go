@@ -135,12 +135,13 @@ func (l *Log) replaySegment(s *segment, size int64, from, upTo wire.Offset, fn f
 		return from, err
 	}
 	defer f.Release()
-	position, _, err := l.locate(f, s, from, size)
+	position, first, err := l.locate(f, s, from, size)
 	if err != nil {
 		return from, ignoreEOF(err)
 	}
-	w := newWalker(f, s.base, position, size, scanWindow)
+	w := l.walk(f, s, size, scanWindow)
 	defer w.close()
+	w.skipTo(position, first.BaseOffset)
 	for {
 		h, err := w.header()
 		var m *record.Marker

@@ -90,9 +90,9 @@ func (l *Log) checkBatchAt(i int, position int64, offset wire.Offset) error {
 		return err
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, position, s.size, scanWindow)
+	w := l.walk(f, s, s.size, scanWindow)
 	defer w.close()
-	w.next = offset
+	w.skipTo(position, offset)
 	h, err := w.header()
 	if err == nil {
 		err = w.verify(&h)

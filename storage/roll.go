@@ -79,7 +79,7 @@ func (l *Log) firstHeader(s *segment, size int64) (record.Header, error) {
 		return record.Header{}, err
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, 0, size, lookupWindow)
+	w := l.walk(f, s, size, lookupWindow)
 	defer w.close()
 	h, err := w.header()
 	if err != nil {

@@ -132,7 +132,7 @@ func (l *Log) scrub(i int, goOn func(cost int64) bool) bool {
 		return true // retention removed the file, or openForRead has reported the damage
 	}
 	defer f.Release()
-	w := newWalker(f, s.base, 0, size, scanWindow)
+	w := l.walk(f, s, size, scanWindow)
 	defer w.close()
 	for cost := int64(0); ; {
 		h, err := w.header()

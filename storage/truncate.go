@@ -173,11 +173,12 @@ func (l *Log) endBelow(s *segment, to wire.Offset) (int64, wire.Offset, wire.Lea
 		return 0, 0, 0, err
 	}
 	defer f.Release()
-	// Ignore an error of indexBelow: it may come from an unreadable batch above the offset. The walker then begins with the
+	// Ignore errors of the index: they may come from an unreadable batch above the offset. The walker then begins with the
 	// first batch of the segment.
 	entry, _ := l.indexBelow(s, to-1)
-	w, _ := newWalkerAt(entry, f, s.base, s.size, lookupWindow)
+	w := l.walk(f, s, s.size, lookupWindow)
 	defer w.close()
+	_ = w.skipToEntry(entry)
 	h, err := w.header()
 	for err == nil && h.LastOffset() < to {
 		w.advance(&h)

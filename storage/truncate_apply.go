@@ -220,9 +220,9 @@ func (t *truncation) truncateLast() error {
 // reindex() adds index entries for the batches after the last batch that has an entry in the index files.
 func (t *truncation) reindex() error {
 	l, s := t.log, t.last()
-	w, matches := newWalkerAt(t.entry, t.file, s.base, t.position, lookupWindow)
+	w := l.walk(t.file, s, t.position, lookupWindow)
 	defer w.close()
-	if !matches {
+	if w.skipToEntry(t.entry) != nil {
 		t.indexes = newIndexes()
 	}
 	h, err := w.header()

@@ -143,7 +143,7 @@ func (v *verifier) segment(f File, name string, size int64, last bool) error {
 		v.report(Damage{File: name, Offset: v.end, What: "the last batches of the segment before this one are missing, from this offset on"})
 	}
 	v.whole, v.openBefore = true, v.open.clone()
-	w := newWalker(f, base, 0, size, scanWindow)
+	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
 	for {
 		h, err := w.header()
@@ -168,7 +168,7 @@ func (v *verifier) segment(f File, name string, size int64, last bool) error {
 			if !found {
 				break
 			}
-			w.pos = next
+			w.skipTo(next, w.next)
 			continue
 		}
 		if v.hasWrongEpoch(&h) {
@@ -238,8 +238,9 @@ func (v *verifier) index(f File, name string, size int64) error {
 	at := int64(0)
 	return eachEntry(f, size, indexEntryBytes, func(b []byte) bool {
 		e := parseIndexEntry(b)
-		w := newWalker(log, base, int64(e.position), logSize, lookupWindow)
-		h, err := w.header()
+		w := newWalker(log, base, logSize, lookupWindow)
+		w.skipTo(int64(e.position), base)
+		h, err := w.parse()
 		w.close()
 		if err != nil || h.LastOffset() != base+wire.Offset(e.offset) {
 			v.report(Damage{File: name, Position: at, Offset: base + wire.Offset(e.offset), What: errIndex.Error()})
@@ -261,7 +262,7 @@ func (v *verifier) times(f File, name string, size int64) error {
 		return err
 	}
 	// Timestamps and offsets both ascend, so one pass finds the batches of all entries.
-	w := newWalker(log, base, 0, logSize, lookupWindow)
+	w := newWalker(log, base, logSize, lookupWindow)
 	defer w.close()
 	at := int64(0)
 	return eachEntry(f, size, timeEntryBytes, func(b []byte) bool {
@@ -323,7 +324,7 @@ func (v *verifier) expectAborted(name string, upTo wire.Offset) (map[wire.Offset
 		return nil, err
 	}
 	defer func() { _ = log.Close() }()
-	w := newWalker(log, baseOf(name), 0, size, scanWindow)
+	w := newWalker(log, baseOf(name), size, scanWindow)
 	defer w.close()
 	expected, open := map[wire.Offset]AbortedTransaction{}, v.openBefore.clone()
 	for {

@@ -60,37 +60,76 @@ var windows = sync.Pool{New: func() any { return new([scanWindow]byte) }}
 // The type walker steps through the batches of a segment. It begins at a position where a batch is known to begin. It reads
 // headers and, on request, verifies checksums. It keeps only one window of the file in memory.
 type walker struct {
+	cursor          // the current batch
+	previous cursor // the batch before it; equal to the current one at the beginning of the walk
+
 	r      io.ReaderAt
-	base   wire.Offset      // base offset of the segment
-	pos    int64            // position of the current batch
-	limit  int64            // end of the file
-	next   wire.Offset      // smallest valid base offset of the current batch
-	epoch  wire.LeaderEpoch // leader epoch of the previous batch, or wire.NoEpoch
+	base   wire.Offset // base offset of the segment
+	limit  int64       // end of the file
 	window *[scanWindow]byte
 	step   int   // number of bytes that one read requests
 	at     int64 // file position of the window's first byte
 	have   int   // number of bytes in the window
+
+	// Both fields are nil if the file does not belong to an open log.
+	log     *Log
+	segment *segment
 }
 
-func newWalker(r io.ReaderAt, base wire.Offset, from, limit int64, step int) *walker {
-	return &walker{
-		r: r, base: base, pos: from, limit: limit, next: base, epoch: wire.NoEpoch,
-		window: windows.Get().(*[scanWindow]byte), step: step,
+// The type cursor is the place of a walker between two batches.
+type cursor struct {
+	pos   int64            // position of the batch in the file
+	next  wire.Offset      // smallest valid base offset of the batch
+	epoch wire.LeaderEpoch // leader epoch of the batch before it, or wire.NoEpoch
+}
+
+// newWalker returns a walker at the first batch of a segment's file.
+func newWalker(r io.ReaderAt, base wire.Offset, limit int64, step int) *walker {
+	w := walker{r: r, base: base, limit: limit, step: step}
+	w.begin()
+	return &w
+}
+
+// walk() is like newWalker, but for a segment of the log. The walker then also compares the last batch with the end of the segment.
+// Each fetch calls walk(), so it must stay small enough to be inlined: then the walker needs no allocation.
+func (l *Log) walk(r io.ReaderAt, s *segment, limit int64, step int) *walker {
+	w := walker{r: r, limit: limit, step: step, log: l, segment: s}
+	w.begin()
+	return &w
+}
+
+// begin() takes a window from the pool, and moves to the first batch.
+func (w *walker) begin() {
+	if w.segment != nil {
+		w.base = w.segment.base
 	}
+	w.window = windows.Get().(*[scanWindow]byte)
+	w.skipTo(0, w.base)
 }
 
-// newWalkerAt returns a walker that begins with the batch of an index entry. The result "matches" is false if the position in the
-// entry has another batch, or an unreadable one. The walker then begins with the first batch of the segment.
-func newWalkerAt(entry indexEntry, r io.ReaderAt, base wire.Offset, limit int64, step int) (w *walker, matches bool) {
-	w = newWalker(r, base, int64(entry.position), limit, step)
+// skipTo moves to the batch at a position. The parameter "next" is the smallest valid base offset of this batch.
+func (w *walker) skipTo(position int64, next wire.Offset) {
+	w.cursor = cursor{pos: position, next: next, epoch: wire.NoEpoch}
+	w.previous = w.cursor
+}
+
+// skipToEntry moves to the batch of an index entry. It returns an error if the position in the entry has another batch, an
+// unreadable one, or none (io.EOF). The walker is then at the first batch of the segment.
+func (w *walker) skipToEntry(entry indexEntry) error {
+	w.skipTo(int64(entry.position), w.base)
 	if entry.position == 0 {
-		return w, true
+		return nil
 	}
-	h, err := w.header()
-	if matches = err == nil && h.LastOffset() == base+wire.Offset(entry.offset); !matches {
-		w.pos = 0
+	h, err := w.parse()
+	if err == nil && h.LastOffset() != w.base+wire.Offset(entry.offset) {
+		err = errIndex
 	}
-	return w, matches
+	if err != nil {
+		w.skipTo(0, w.base)
+		return err
+	}
+	w.skipTo(w.pos, h.BaseOffset)
+	return nil
 }
 
 // close() returns the window to the pool.
@@ -119,8 +158,21 @@ func (w *walker) fill(at int64) error {
 
 // header() returns the batch header at the current position. It returns io.EOF at the end of the file, a readError if the
 // disk fails, and any other error if the bytes are not a valid batch at this place. The leader epoch may be damaged: see
-// epoch_repair.go.
+// epoch_repair.go. After an error about the bytes, the walker is at the damaged batch. This may be the previous one: see
+// walk_blame.go.
 func (w *walker) header() (record.Header, error) {
+	h, err := w.parse()
+	switch {
+	case err == nil:
+		return h, w.checkOverlap(&h)
+	case errors.Is(err, io.EOF) || isReadError(err):
+		return h, err
+	}
+	return w.blamePrevious(h, err)
+}
+
+// parse() is like header(), but looks only at the header at the current position.
+func (w *walker) parse() (record.Header, error) {
 	if w.pos >= w.limit {
 		return record.Header{}, io.EOF
 	}
@@ -201,9 +253,8 @@ const maxMarkerBytes = 256
 
 // advance() moves to the next batch; h is the header of the current one.
 func (w *walker) advance(h *record.Header) {
-	w.pos += int64(h.Size())
-	w.next = h.NextOffset()
-	w.epoch = h.LeaderEpoch
+	w.previous = w.cursor
+	w.cursor = cursor{pos: w.pos + int64(h.Size()), next: h.NextOffset(), epoch: h.LeaderEpoch}
 }
 
 // seek() moves to the first batch that holds the given offset or comes after this offset, without verifying checksums. It returns io.EOF if

@@ -1,0 +1,221 @@
+package storage_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// headerBits returns the bits of a batch header that the tests flip, as 8*byte+bit. They belong to the fields that say where the next
+// batch begins: base offset, length and last offset. Two low bits of each field are always included, because the header still looks
+// valid after a small change. epoch_repair_test.go flips bits of the leader epoch.
+func headerBits(t *testing.T) (bits []int) {
+	for at, size := range map[int]int{record.BaseOffsetAt: 8, record.LengthAt: 4, record.LastOffsetDeltaAt: 4} {
+		lowest := 8 * (at + size - 1)
+		bits = append(bits, lowest, lowest+4)
+		for bit := range storage.Sample(t, 8*size) {
+			bits = append(bits, 8*at+bit)
+		}
+	}
+	slices.Sort(bits)
+	return slices.Compact(bits)
+}
+
+func (p place) flip(t *testing.T, fsys storage.FS, bit int) {
+	t.Helper()
+	at := p.position + int64(bit/8)
+	changed := readFile(t, fsys, p.file)[at] ^ 1<<(bit%8)
+	edit(t, fsys, p.file, func(f storage.File) error { _, err := f.WriteAt([]byte{changed}, at); return err })
+}
+
+// stoppedLog returns the disk of a broker that was stopped or killed, and the batches of its log.
+func stoppedLog(t *testing.T, killed bool) (*crashfs.FS, []entry) {
+	t.Helper()
+	disk := crashfs.New()
+	s := epochLog(t, disk, epochLayouts["long epochs"])
+	if killed {
+		found := disk.Kill()
+		_ = s.dir.Close()
+		return found, s.h.batches
+	}
+	if err := s.close(); err != nil {
+		t.Fatal(err)
+	}
+	return disk, s.h.batches
+}
+
+// eachPlace runs a test for the first, middle and last batch of a sealed segment and the active one, after a stop and after a kill.
+func eachPlace(t *testing.T, test func(t *testing.T, killed bool, p place)) {
+	for _, killed := range []bool{false, true} {
+		disk, _ := stoppedLog(t, killed)
+		names := segmentFiles(t, disk)
+		for segment, name := range map[string]string{"sealed": names[1], "active": names[len(names)-1]} {
+			for batch, p := range placesOf(t, disk, name) {
+				t.Run(fmt.Sprintf("killed=%t/%s/%s", killed, segment, batch), func(t *testing.T) {
+					t.Parallel()
+					test(t, killed, p)
+				})
+			}
+		}
+	}
+}
+
+// readUntilDamage reads one batch at a time. No read may return another batch than the one in the list, or none.
+func readUntilDamage(l *storage.Log, batches iter.Seq2[int, entry]) error {
+	for _, e := range batches {
+		if e.base >= l.EndOffset() {
+			continue
+		}
+		b, _, _, err := l.ReadBuffer(e.base, l.EndOffset(), 1)
+		if errors.Is(err, wire.CorruptMessage) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if b == nil {
+			return fmt.Errorf("read at %d returned neither a batch nor an error", e.base)
+		}
+		h, _ := record.ParseHeader(b.Bytes)
+		same := bytes.Equal(b.Bytes, e.bytes)
+		if b.Release(); !same {
+			return fmt.Errorf("read at %d returned another batch, with the base offset %d", e.base, h.BaseOffset)
+		}
+	}
+	return nil
+}
+
+// The type finder looks for damage in a log that should have the given batches.
+type finder func(o *reopenedLog, batches []entry) error
+
+var finders = map[string]finder{
+	"the scrubber": func(o *reopenedLog, _ []entry) error { o.dir.Scrub(); return nil },
+	"a reader":     func(o *reopenedLog, batches []entry) error { return readUntilDamage(o.log, slices.All(batches)) },
+	// This reader skips the damaged batch first, and reads only its header for that.
+	"a backwards reader": func(o *reopenedLog, batches []entry) error { return readUntilDamage(o.log, slices.Backward(batches)) },
+}
+
+// repair() does what a broker does with a replica: it opens the log and lets find() look for damage. It then sets the damage aside,
+// and appends the leader's batches from the end of the log on. After this, the log must have exactly the leader's batches.
+func repair(t *testing.T, disk *crashfs.FS, leader []entry, compact bool, find finder) error {
+	t.Helper()
+	o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact = compact })
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(find(o, leader), o.dir.Close()); err != nil {
+		return err
+	}
+	if o, err = reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact, cfg.Refill = compact, true }); err != nil {
+		return err
+	}
+	defer func() { _ = o.dir.Close() }()
+	for _, e := range leader {
+		if e.next > o.log.EndOffset() {
+			if _, err := o.log.AppendReplicated(e.bytes); err != nil {
+				return err
+			}
+		}
+	}
+	var got, want []byte
+	for _, name := range segmentFiles(t, disk) {
+		got = append(got, readFile(t, disk, name)...)
+	}
+	for _, e := range leader {
+		want = append(want, e.bytes...)
+	}
+	if !bytes.Equal(got, want) {
+		return errors.New("the segments differ from the leader's")
+	}
+	return nil
+}
+
+// A damaged header often makes the next batch look invalid. If the repair began only with that batch, the log would keep the damaged
+// one. It would then end at a wrong offset, and either skip records of the leader or refuse them.
+func TestReplicaWithFlippedBitInHeaderEqualsLeaderAfterRepair(t *testing.T) {
+	eachPlace(t, func(t *testing.T, killed bool, p place) {
+		for name, find := range finders {
+			for _, bit := range headerBits(t) {
+				disk, batches := stoppedLog(t, killed)
+				p.flip(t, disk, bit)
+				compact := bit%8 == 0 // recovery has other rules for a log that may have gaps
+				if err := repair(t, disk, batches, compact, find); err != nil {
+					t.Errorf("bit %d of byte %d flipped, found by %s: %v", bit%8, bit/8, name, err)
+				}
+			}
+		}
+	})
+}
+
+func TestVerifyNamesBatchWithRaisedBaseOffset(t *testing.T) {
+	disk, _ := stoppedLog(t, false)
+	p := placesOf(t, disk, segmentFiles(t, disk)[1])["middle"]
+	p.flip(t, disk, 8*(record.BaseOffsetAt+6))
+	found, err := storage.Verify(disk, "data")
+	found = slices.DeleteFunc(found, func(d storage.Damage) bool { return d.File != p.file }) // the indexes do not match the batch either
+	if err != nil || len(found) != 1 || found[0].Position != p.position {
+		t.Errorf("Verify = %v, %v; want only damage at position %d of %s", found, err, p.position, p.file)
+	}
+}
+
+// Without another replica, the log must not continue at a wrong offset.
+func TestOnlyReplicaDoesNotOpenWithRaisedBaseOffsetOfLastBatch(t *testing.T) {
+	disk, _ := stoppedLog(t, false)
+	names := segmentFiles(t, disk)
+	p := placesOf(t, disk, names[len(names)-1])["last"]
+	p.flip(t, disk, 8*(record.BaseOffsetAt+6))
+	var corrupt *storage.CorruptionError
+	if _, err := openSession(disk, "boot-1", &history{}); !errors.As(err, &corrupt) || corrupt.Position != p.position {
+		t.Errorf("OpenLog = %v, want a CorruptionError at position %d", err, p.position)
+	}
+}
+
+// A follower that copies a compacted log appends batches after gaps. After a kill, the last of them looks like a batch with a
+// damaged base offset.
+func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
+	_, batches := stoppedLog(t, false)
+	compacted := []entry{batches[0], batches[2], batches[5]}
+	for _, test := range []struct {
+		name            string
+		salvage, killed bool
+		kept            int
+	}{
+		{"killed", true, true, 2},
+		{"killed, without another replica", false, true, 3},
+		{"stopped", true, false, 3},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			tune := func(cfg *storage.LogConfig) { cfg.Compact, cfg.Salvage = true, test.salvage }
+			disk := crashfs.New()
+			o, err := reopen(disk, tune)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, e := range compacted {
+				if _, err := o.log.AppendReplicated(e.bytes); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if test.killed {
+				disk = disk.Kill()
+			}
+			_ = o.dir.Close() // fails after a kill
+			if o, err = reopen(disk, tune); err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = o.dir.Close() }()
+			end, lost := compacted[test.kept-1].next, test.kept < len(compacted)
+			if o.log.EndOffset() != end || o.log.LostDurable() != lost || o.log.Damaged() {
+				t.Errorf("end offset %d, LostDurable %t, Damaged %t; want %d, %t, false", o.log.EndOffset(), o.log.LostDurable(), o.log.Damaged(), end, lost)
+			}
+		})
+	}
+}

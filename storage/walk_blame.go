@@ -1,0 +1,101 @@
+package storage
+
+import (
+	"errors"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// A damaged header may look valid, and make the next batch look invalid. The checksum does not cover the base offset, and
+// many readers skip batches without verifying their checksums. This file finds out which of two neighbours is damaged:
+//
+//	as written               | 10-11 | 12-13 | 14-15 |
+//	base offset damaged      | 10-11 | 28-29 | 14-15 |    the second batch follows a gap, and overlaps the third
+//	last offset damaged      | 10-11 | 12-29 | 14-15 |    the second batch has fewer records than offsets, and overlaps the third
+//	length damaged           | 10-11 | 12-13   |4-15 |    the bytes after the second batch are no header
+//
+// In each case the second batch must count as damaged. Otherwise consumers could get its records at wrong offsets. And a repair
+// (refill.go) would keep the batch, so that the log would end at an offset where no batch of the leader begins.
+//
+// One case remains undetected: in a compacted log, a damaged base offset may move a batch within the gaps around it.
+
+var errMoved = errors.New("the base offset of the batch is too high")
+
+// followsGap returns whether the current batch, whose header is h, begins above the end of the previous one.
+func (w *walker) followsGap(h *record.Header) bool { return h.BaseOffset > w.next }
+
+// checkOverlap returns an error if the current batch overlaps the next one, and is the damaged one of the two. It reads
+// more than the header h only if offsets are unused before or in the batch. In an intact log, only compaction causes that.
+func (w *walker) checkOverlap(h *record.Header) error {
+	if !w.followsGap(h) && h.Count > h.LastOffsetDelta {
+		return nil
+	}
+	following := w.following(h)
+	if following == wire.NoOffset || h.NextOffset() <= following {
+		return nil
+	}
+	if err := w.verify(h); err != nil {
+		return err
+	}
+	if gap := h.BaseOffset - w.next; h.NextOffset()-gap <= following {
+		return errMoved // without the gap, the batch would fit
+	}
+	return nil
+}
+
+// following() returns the offset that follows the current batch, whose header is h: the base offset of the next batch, or
+// the end of the segment. It returns wire.NoOffset if this offset is unknown or unreadable.
+func (w *walker) following(h *record.Header) wire.Offset {
+	at := w.pos + int64(h.Size())
+	if at == w.limit {
+		if w.log == nil {
+			return wire.NoOffset
+		}
+		// The segment may have grown since the walk began. Then it has a next batch.
+		if size, end := w.log.extent(w.segment); size <= at {
+			return end
+		}
+	}
+	var b []byte
+	if at >= w.at && at+record.HeaderBytes <= w.at+int64(w.have) {
+		b = w.window[at-w.at : w.have]
+	} else if b = make([]byte, record.HeaderBytes); readFull(w.r, b, at) != nil {
+		return wire.NoOffset
+	}
+	next, err := record.ParseHeader(b)
+	if err != nil || next.Consistent() != nil {
+		return wire.NoOffset
+	}
+	return next.BaseOffset
+}
+
+// extent() returns the size of a segment in bytes, and the offset where the segment ends. This offset is wire.NoOffset if
+// the segment was removed, or if it is the last one and recovery still searches for its end.
+func (l *Log) extent(s *segment) (size int64, end wire.Offset) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	switch i := l.segmentIndex(s.base); {
+	case l.segments[i] != s:
+	case i+1 < len(l.segments):
+		return s.size, l.segments[i+1].base
+	case l.opened.Load():
+		return s.size, l.EndOffset()
+	}
+	return s.size, wire.NoOffset
+}
+
+// blamePrevious handles an invalid header at the current position. If the previous batch has a wrong checksum, its length may
+// be damaged. Then blamePrevious moves the walker back to that batch. It returns the header and the error of the damaged batch.
+func (w *walker) blamePrevious(h record.Header, reason error) (record.Header, error) {
+	if w.previous.pos == w.pos {
+		return h, reason // the walk began here
+	}
+	current := w.cursor
+	w.cursor = w.previous
+	if before, err := w.parse(); err == nil && errors.Is(w.verify(&before), errChecksum) {
+		return before, errChecksum
+	}
+	w.cursor = current
+	return h, reason
+}
