@@ -178,6 +178,76 @@ func TestOnlyReplicaDoesNotOpenWithRaisedBaseOffsetOfLastBatch(t *testing.T) {
 	}
 }
 
+// sizedBatch returns a batch of 128 bytes. A flipped bit in its length makes it end exactly where a later batch ends.
+func sizedBatch(base wire.Offset, records int) entry {
+	for padding := 0; ; padding++ {
+		var b record.Builder
+		b.Reset(record.None, 0, false)
+		b.Append(noon.UnixMilli(), []byte("k"), make([]byte, padding), nil)
+		for range records - 1 {
+			b.Append(noon.UnixMilli(), []byte("k"), nil, nil)
+		}
+		if batch := b.Finish(-1, -1, -1); len(batch) >= sizedBatchBytes {
+			record.SetBaseOffset(batch, base)
+			record.SetLeaderEpoch(batch, 1)
+			return entry{base, base + wire.Offset(records), 1, batch}
+		}
+	}
+}
+
+const sizedBatchBytes = 128
+
+// copiedLog returns the disk of a follower that has copied some batches, and was then stopped or killed.
+func copiedLog(t *testing.T, batches []entry, killed bool) *crashfs.FS {
+	t.Helper()
+	disk := crashfs.New()
+	o, err := reopen(disk, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range batches {
+		if _, err := o.log.AppendReplicated(e.bytes); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if killed {
+		disk = disk.Kill()
+	}
+	_ = o.dir.Close() // fails after a kill
+	return disk
+}
+
+// In these cases no header looks invalid, and no batch overlaps the next one.
+func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
+	const lowestOfOffset, lowestOfLength = 8 * (record.BaseOffsetAt + 7), 8 * (record.LengthAt + 3)
+	plain := []entry{sizedBatch(0, 2), sizedBatch(2, 2), sizedBatch(4, 2), sizedBatch(6, 2)}
+	compacted := []entry{sizedBatch(0, 2), sizedBatch(2, 2), sizedBatch(5, 3), sizedBatch(8, 2)}
+	for name, test := range map[string]struct {
+		leader        []entry
+		compact       bool
+		copied, batch int // number of batches that the follower has; index of the damaged one
+		bit           int
+		tail          []byte
+	}{
+		"the length includes the next batch":         {plain, false, 4, 0, lowestOfLength + 7, nil},
+		"a torn tail follows a raised base offset":   {plain, false, 3, 2, lowestOfOffset + 6, make([]byte, 100)},
+		"a lowered base offset closes the final gap": {compacted, true, 3, 2, lowestOfOffset, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := copiedLog(t, test.leader[:test.copied], false)
+			file := segmentFiles(t, disk)[0]
+			place{file: file, position: int64(test.batch * sizedBatchBytes)}.flip(t, disk, test.bit)
+			edit(t, disk, file, func(f storage.File) error {
+				_, err := f.WriteAt(test.tail, int64(test.copied*sizedBatchBytes))
+				return err
+			})
+			if err := repair(t, disk, test.leader, test.compact, finders["a backwards reader"]); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
 // A follower that copies a compacted log appends batches after gaps. After a kill, the last of them looks like a batch with a
 // damaged base offset.
 func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
@@ -193,28 +263,21 @@ func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
 		{"stopped", true, false, 3},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			tune := func(cfg *storage.LogConfig) { cfg.Compact, cfg.Salvage = true, test.salvage }
-			disk := crashfs.New()
-			o, err := reopen(disk, tune)
+			disk := copiedLog(t, compacted, test.killed)
+			o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact, cfg.Salvage = true, test.salvage })
 			if err != nil {
-				t.Fatal(err)
-			}
-			for _, e := range compacted {
-				if _, err := o.log.AppendReplicated(e.bytes); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if test.killed {
-				disk = disk.Kill()
-			}
-			_ = o.dir.Close() // fails after a kill
-			if o, err = reopen(disk, tune); err != nil {
 				t.Fatal(err)
 			}
 			defer func() { _ = o.dir.Close() }()
 			end, lost := compacted[test.kept-1].next, test.kept < len(compacted)
 			if o.log.EndOffset() != end || o.log.LostDurable() != lost || o.log.Damaged() {
 				t.Errorf("end offset %d, LostDurable %t, Damaged %t; want %d, %t, false", o.log.EndOffset(), o.log.LostDurable(), o.log.Damaged(), end, lost)
+			}
+			if got, want := asideFiles(t, disk), len(compacted)-test.kept; got != want {
+				t.Errorf(".aside files = %d, want %d", got, want)
+			}
+			if err := o.log.LossRepaired(); err != nil || asideFiles(t, disk) > 0 {
+				t.Errorf("LossRepaired = %v, and left %d .aside files; want none", err, asideFiles(t, disk))
 			}
 		})
 	}

@@ -202,11 +202,12 @@ func (l *Log) locate(f *openFile, s *segment, offset wire.Offset, size int64) (i
 			return 0, record.Header{}, err
 		}
 		w := l.walk(f, s, size, lookupWindow)
-		var h record.Header
+		h, position := record.Header{}, int64(entry.position)
 		if err = w.skipToEntry(entry); err == nil {
 			h, err = w.seek(offset)
+			position = w.pos
 		}
-		position, next := w.pos, w.next
+		next := w.next
 		w.close()
 		switch {
 		case err == nil || errors.Is(err, io.EOF) || !isDamage(err):

@@ -164,7 +164,7 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 				return 0, err
 			}
 			if w.pos < reached {
-				return r.scanSegment(i) // the indexes already had the batch that is now removed
+				return r.scanSegment(i) // scan again, because the indexes include the removed batch
 			}
 			break
 		}
@@ -201,28 +201,10 @@ func (r *recovery) read(w *walker) (record.Header, error) {
 	if err == nil && h.LastOffset() >= r.durable {
 		err = w.verify(&h)
 	}
-	last := w.segment == r.l.active() && w.pos+int64(h.Size()) == w.limit
-	if err == nil && last && w.followsGap(&h) && h.NextOffset() != r.durable {
-		err = r.judgeLastAfterGap(w.next)
+	if err == nil {
+		err = r.checkLast(w, &h)
 	}
 	return h, err
-}
-
-var errUnconfirmed = errors.New("the last batch follows a gap, and its base offset may be damaged")
-
-// judgeLastAfterGap decides about the last batch of the log if a gap precedes it, and the batch does not end at the recovery
-// point. The gap begins at the offset "from". Either the base offset of the batch is damaged, or the log was copying a
-// compacted log. No later batch shows which is the case (see walk_blame.go).
-func (r *recovery) judgeLastAfterGap(from wire.Offset) error {
-	switch cfg := r.l.config.Load(); {
-	case r.truncated:
-		return nil // the batch was not the last one before the truncation
-	case !cfg.Compact && from < r.durable:
-		return errMoved // the batch was synced, and ended at the recovery point
-	case cfg.Salvage:
-		return errUnconfirmed // another replica has the batch
-	}
-	return nil
 }
 
 // rewrite() writes part of a file again to the same place. After a failed sync, the bytes may be only in the page cache.
@@ -289,19 +271,6 @@ func (r *recovery) handleInvalid(i int, f *openFile, w *walker, h *record.Header
 	if !damaged {
 		l.dir.log.Info("torn tail truncated: its write was never finished", "topic", l.ref.Topic, "partition", l.ref.Partition,
 			"file", l.file(s.base, logSuffix), "offset", w.next, "from", w.pos, "to", s.size, "err", inWords(reason))
-	}
-	r.truncated = true
-	return l.truncateSegment(s, f, w.pos, w.next)
-}
-
-// removeUnconfirmed removes the last batch of the log, whose base offset may be damaged. The batch may also be intact and
-// committed. So the replica does not count as complete until it has copied the batch again.
-func (r *recovery) removeUnconfirmed(f *openFile, w *walker) error {
-	l, s := r.l, w.segment
-	l.dir.log.Info("last batch removed, and copied again from the leader", "topic", l.ref.Topic, "partition", l.ref.Partition,
-		"file", l.file(s.base, logSuffix), "offset", w.next, "err", errUnconfirmed)
-	if err := l.saveLossMarker(w.next); err != nil {
-		return err
 	}
 	r.truncated = true
 	return l.truncateSegment(s, f, w.pos, w.next)

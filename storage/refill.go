@@ -148,6 +148,7 @@ func (l *Log) listAside() error {
 	if err != nil {
 		return err
 	}
+	l.aside = nil
 	for _, entry := range entries {
 		base, err := strconv.ParseInt(entry.Name()[:min(len(entry.Name()), offsetDigits)], 10, 64)
 		if err != nil || !strings.HasSuffix(entry.Name(), asideSuffix) {

@@ -121,14 +121,19 @@ func (l *Log) copyTail(s *segment, f *openFile, position int64, suffix string) e
 	name := l.asideName(s, position, suffix)
 	l.dir.log.Warn("log is damaged; end of segment copied to another file", "topic", l.ref.Topic, "partition", l.ref.Partition,
 		"file", name, "from", position, "to", s.size)
+	return l.copyRange(f, position, s.size, name)
+}
+
+// copyRange durably copies the bytes between two positions of a file to a new file in the log's directory.
+func (l *Log) copyRange(f *openFile, position, end int64, name string) error {
 	to, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
 		return err
 	}
 	window := windows.Get().(*[scanWindow]byte)
 	defer windows.Put(window)
-	for at := position; at < s.size && err == nil; at += scanWindow {
-		chunk := window[:min(scanWindow, s.size-at)]
+	for at := position; at < end && err == nil; at += scanWindow {
+		chunk := window[:min(scanWindow, end-at)]
 		if err = readFull(f, chunk, at); err == nil {
 			_, err = to.WriteAt(chunk, at-position)
 		} else if isDamage(&readError{err}) {

@@ -158,8 +158,8 @@ func (w *walker) fill(at int64) error {
 
 // header() returns the batch header at the current position. It returns io.EOF at the end of the file, a readError if the
 // disk fails, and any other error if the bytes are not a valid batch at this place. The leader epoch may be damaged: see
-// epoch_repair.go. After an error about the bytes, the walker is at the damaged batch. This may be the previous one: see
-// walk_blame.go.
+// epoch_repair.go. If the bytes are invalid, the walker is at the damaged batch afterwards. This may be the previous batch:
+// see walk_blame.go.
 func (w *walker) header() (record.Header, error) {
 	h, err := w.parse()
 	switch {
@@ -257,11 +257,14 @@ func (w *walker) advance(h *record.Header) {
 	w.cursor = cursor{pos: w.pos + int64(h.Size()), next: h.NextOffset(), epoch: h.LeaderEpoch}
 }
 
-// seek() moves to the first batch that holds the given offset or comes after this offset, without verifying checksums. It returns io.EOF if
-// there is none.
+// seek() moves to the first batch that holds the given offset or comes after this offset. It returns io.EOF if there is none. It
+// does not verify the checksum of this batch.
 func (w *walker) seek(offset wire.Offset) (record.Header, error) {
 	for {
 		h, err := w.header()
+		if errors.Is(err, io.EOF) || err == nil && h.BaseOffset > offset {
+			return w.blamePrevious(h, err) // no batch holds the offset, perhaps because the previous header is damaged
+		}
 		if err != nil || h.LastOffset() >= offset {
 			return h, err
 		}

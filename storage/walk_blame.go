@@ -13,20 +13,21 @@ import (
 //	as written               | 10-11 | 12-13 | 14-15 |
 //	base offset damaged      | 10-11 | 28-29 | 14-15 |    the second batch follows a gap, and overlaps the third
 //	last offset damaged      | 10-11 | 12-29 | 14-15 |    the second batch has fewer records than offsets, and overlaps the third
-//	length damaged           | 10-11 | 12-13   |4-15 |    the bytes after the second batch are no header
+//	length damaged           | 10-11 | 12-13   |4-15 |    the bytes after the second batch are not a header
 //
 // In each case the second batch must count as damaged. Otherwise consumers could get its records at wrong offsets. And a repair
 // (refill.go) would keep the batch, so that the log would end at an offset where no batch of the leader begins.
 //
-// One case remains undetected: in a compacted log, a damaged base offset may move a batch within the gaps around it.
+// The neighbours show nothing if a damaged base offset moves a batch within the gaps that compaction has left around it. For the last
+// batch of a log, see recover_last.go.
 
 var errMoved = errors.New("the base offset of the batch is too high")
 
 // followsGap returns whether the current batch, whose header is h, begins above the end of the previous one.
 func (w *walker) followsGap(h *record.Header) bool { return h.BaseOffset > w.next }
 
-// checkOverlap returns an error if the current batch overlaps the next one, and is the damaged one of the two. It reads
-// more than the header h only if offsets are unused before or in the batch. In an intact log, only compaction causes that.
+// checkOverlap returns an error if the current batch overlaps the next one, and is the damaged one of the two. It reads the
+// next header only if the batch follows a gap, or has fewer records than offsets. In an intact log, only compaction causes that.
 func (w *walker) checkOverlap(h *record.Header) error {
 	if !w.followsGap(h) && h.Count > h.LastOffsetDelta {
 		return nil
@@ -85,8 +86,9 @@ func (l *Log) extent(s *segment) (size int64, end wire.Offset) {
 	return s.size, wire.NoOffset
 }
 
-// blamePrevious handles an invalid header at the current position. If the previous batch has a wrong checksum, its length may
-// be damaged. Then blamePrevious moves the walker back to that batch. It returns the header and the error of the damaged batch.
+// blamePrevious is called if the current position does not have the expected batch. If the previous batch has a wrong checksum, its
+// length or its last offset may be damaged. Then blamePrevious moves the walker back, and returns the header of that batch and
+// errChecksum. Otherwise it returns its arguments.
 func (w *walker) blamePrevious(h record.Header, reason error) (record.Header, error) {
 	if w.previous.pos == w.pos {
 		return h, reason // the walk began here
