@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -139,7 +138,8 @@ func tearTail(ctx context.Context, s *strike) error {
 	})
 }
 
-// damageFile kills a broker, changes a random file of a partition to which the run writes, and restarts the broker.
+// damageFile kills a broker, changes a random file of a partition to which the run writes, and restarts the broker. change()
+// may damage the file anywhere below the position "size".
 //
 // Then damageFile reads the partition from this broker, so that the broker finds the damage at once. Without this read, the
 // broker's scrubber might need an hour to find the damage.
@@ -150,38 +150,20 @@ func (s *strike) damageFile(ctx context.Context, what string, change func(f *os.
 	var on int32
 	err := s.damage(ctx, what, func(m *testbed.Member) error {
 		m.UseBinary("")
-		var files []string
-		err := filepath.WalkDir(m.Data(), func(path string, entry fs.DirEntry, err error) error {
-			// The metadata log is left out: with damaged metadata, a broker refuses to start, as it should.
-			if err != nil || entry.IsDir() || !strings.HasPrefix(filepath.Base(filepath.Dir(path)), topic) {
-				return err
-			}
-			if info, err := entry.Info(); err == nil && info.Size() > 0 && filepath.Ext(path) == ".log" {
-				files = append(files, path)
-			}
-			return nil
-		})
-		if err != nil || len(files) == 0 {
+		path, size, err := s.pickSegment(m.Data())
+		if err != nil || size == 0 {
 			return err
 		}
-		path := files[s.random.IntN(len(files))]
 		s.describe(" in %s", strings.TrimPrefix(path, m.Data()+string(filepath.Separator)))
-		name := filepath.Base(filepath.Dir(path))
-		dash := strings.LastIndexByte(name, '-')
-		partition, err := strconv.ParseInt(name[dash+1:], 10, 32)
-		if err != nil {
+		if damaged, err = placeOf(path); err != nil {
 			return err
 		}
-		damaged, on = history.Place{Topic: name[:dash], Partition: int32(partition)}, m.ID()
+		on = m.ID()
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		if err != nil {
 			return err
 		}
-		info, err := f.Stat()
-		if err == nil {
-			err = change(f, info.Size())
-		}
-		return errors.Join(err, f.Close())
+		return errors.Join(change(f, size), f.Close())
 	})
 	if err != nil || damaged.Topic == "" {
 		return err
@@ -192,6 +174,19 @@ func (s *strike) damageFile(ctx context.Context, what string, change func(f *os.
 		s.Effect = append(s.Effect, "damage")
 	}
 	return err
+}
+
+// pickSegment returns a random segment in a broker's directory, and how many of its bytes the fault may damage. The size is 0 if
+// there is no such segment.
+func (s *strike) pickSegment(data string) (path string, size int64, err error) {
+	files, err := segmentFiles(data)
+	for err == nil && size == 0 && len(files) > 0 {
+		i := s.random.IntN(len(files))
+		path = files[i]
+		files = slices.Delete(files, i, i+1)
+		size, err = damageable(path, s.alone)
+	}
+	return path, size, err
 }
 
 // readReplica reads a partition from the replica of one broker, leader or not, until it has read everything or the broker reports damage.

@@ -30,6 +30,8 @@ type nemesis struct {
 
 	disturbances disturbances
 
+	alone bool // the present round has only one fault
+
 	mu    sync.Mutex
 	taken map[int]bool // brokers that a fault of this round has hit
 }
@@ -50,7 +52,8 @@ type strike struct {
 var errNoVictim = errors.New("no broker is left for this fault")
 
 // begin() prepares the next round.
-func (n *nemesis) begin() {
+func (n *nemesis) begin(round Round) {
+	n.alone = len(round.Strikes) == 1
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.taken = make(map[int]bool)

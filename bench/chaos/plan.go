@@ -14,7 +14,7 @@ import (
 // The plan never asks for more than a cluster can survive by design:
 //
 //   - At most one fault of a round lets a broker lose data (Kind.loses). The run injects it only while the cluster survives the loss of any
-//     broker (Kind.intact).
+//     broker (Kind.intact). If the round has other faults, the broker must be able to notice the loss (see damageable).
 //   - A fault that hits all brokers is combined only with faults that hit no broker, such as an actor's panic (Kind.hits).
 type Plan struct {
 	random *rand.Rand

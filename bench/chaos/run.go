@@ -304,7 +304,7 @@ func (r *run) conclude(faults []*Fault) {
 
 // strike() injects the faults of a round, and returns those that were carried out.
 func (r *run) strike(ctx context.Context, round Round) ([]*Fault, error) {
-	r.nemesis.begin()
+	r.nemesis.begin(round)
 	faults, errs := make([]*Fault, len(round.Strikes)), make([]error, len(round.Strikes))
 	for i, planned := range round.Strikes {
 		faults[i] = &Fault{Kind: planned.Kind.Name, Aim: planned.Aim, Round: round.Number}

@@ -1,0 +1,81 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-mq/troupe/bench/history"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// segmentFiles returns the segments in a broker's directory that belong to the topics of the run, and are not empty. The metadata
+// log is left out: with damaged metadata, a broker refuses to start, as it should.
+func segmentFiles(data string) (files []string, err error) {
+	err = filepath.WalkDir(data, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || !strings.HasPrefix(filepath.Base(filepath.Dir(path)), topic) {
+			return err
+		}
+		if info, err := entry.Info(); err == nil && info.Size() > 0 && filepath.Ext(path) == ".log" {
+			files = append(files, path)
+		}
+		return nil
+	})
+	return files, err
+}
+
+// placeOf returns the partition to which the file of a segment belongs.
+func placeOf(segment string) (history.Place, error) {
+	name := filepath.Base(filepath.Dir(segment))
+	dash := strings.LastIndexByte(name, '-')
+	partition, err := strconv.ParseInt(name[dash+1:], 10, 32)
+	return history.Place{Topic: name[:max(dash, 0)], Partition: int32(partition)}, err
+}
+
+// damageable() returns how many bytes at the beginning of a segment's file a fault may damage.
+//
+// A broker takes damage above the recovery point for an unfinished write, and its replica still counts as complete. If the other
+// replicas are down at that moment, this replica is elected without the damaged records (cluster/GUARANTEES.md, "Damaged disks").
+// So a fault damages this part only if it is the only fault of its round.
+func damageable(segment string, alone bool) (size int64, err error) {
+	if alone {
+		info, err := os.Stat(segment)
+		if err != nil {
+			return 0, err
+		}
+		return info.Size(), nil
+	}
+	point, err := recoveryPoint(segment)
+	if err != nil {
+		return 0, err
+	}
+	err = storage.Dump(storage.OSFS{}, segment, storage.DumpOptions{}, func(d storage.Dumped) error {
+		if d.Batch != nil && int64(d.Batch.NextOffset()) <= point {
+			size = d.Position + int64(d.Batch.Size())
+		}
+		return nil
+	})
+	return size, err
+}
+
+// recoveryPoint returns the saved recovery point of the partition to which the file of a segment belongs, or 0 if there is none.
+func recoveryPoint(segment string) (int64, error) {
+	place, err := placeOf(segment)
+	if err != nil {
+		return 0, err
+	}
+	content, err := os.ReadFile(filepath.Join(segment, "..", "..", "recovery-point-offset-checkpoint"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	for line := range strings.Lines(string(content)) {
+		if offset, ok := strings.CutPrefix(line, fmt.Sprintf("%s %d ", place.Topic, place.Partition)); ok {
+			return strconv.ParseInt(strings.TrimSpace(offset), 10, 64)
+		}
+	}
+	return 0, err
+}
