@@ -118,6 +118,9 @@ func repair(t *testing.T, disk *crashfs.FS, leader []entry, compact bool, find f
 		return err
 	}
 	defer func() { _ = o.dir.Close() }()
+	if !o.log.LostDurable() {
+		return errors.New("the replica counts as complete, and could be elected before it has copied the damaged batch again")
+	}
 	for _, e := range leader {
 		if e.next > o.log.EndOffset() {
 			if _, err := o.log.AppendReplicated(e.bytes); err != nil {
@@ -166,28 +169,21 @@ func TestVerifyNamesBatchWithRaisedBaseOffset(t *testing.T) {
 	}
 }
 
-// Without another replica, the log must not continue at a wrong offset.
-func TestOnlyReplicaDoesNotOpenWithRaisedBaseOffsetOfLastBatch(t *testing.T) {
-	disk, _ := stoppedLog(t, false)
-	names := segmentFiles(t, disk)
-	p := placesOf(t, disk, names[len(names)-1])["last"]
-	p.flip(t, disk, 8*(record.BaseOffsetAt+6))
-	var corrupt *storage.CorruptionError
-	if _, err := openSession(disk, "boot-1", &history{}); !errors.As(err, &corrupt) || corrupt.Position != p.position {
-		t.Errorf("OpenLog = %v, want a CorruptionError at position %d", err, p.position)
-	}
-}
-
 // sizedBatch returns a batch of 128 bytes. A flipped bit in its length makes it end exactly where a later batch ends.
 func sizedBatch(base wire.Offset, records int) entry {
-	for padding := 0; ; padding++ {
+	return paddedBatch(base, records, sizedBatchBytes)
+}
+
+// paddedBatch returns a batch of the given size in bytes.
+func paddedBatch(base wire.Offset, records, size int) entry {
+	for padding := max(size-200, 0); ; padding++ {
 		var b record.Builder
 		b.Reset(record.None, 0, false)
 		b.Append(noon.UnixMilli(), []byte("k"), make([]byte, padding), nil)
 		for range records - 1 {
 			b.Append(noon.UnixMilli(), []byte("k"), nil, nil)
 		}
-		if batch := b.Finish(-1, -1, -1); len(batch) >= sizedBatchBytes {
+		if batch := b.Finish(-1, -1, -1); len(batch) >= size {
 			record.SetBaseOffset(batch, base)
 			record.SetLeaderEpoch(batch, 1)
 			return entry{base, base + wire.Offset(records), 1, batch}
@@ -205,6 +201,7 @@ func copiedLog(t *testing.T, batches []entry, killed bool) *crashfs.FS {
 	if err != nil {
 		t.Fatal(err)
 	}
+	o.dir.Tick() // writes the boot checkpoint
 	for _, e := range batches {
 		if _, err := o.log.AppendReplicated(e.bytes); err != nil {
 			t.Fatal(err)
@@ -243,41 +240,6 @@ func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
 			})
 			if err := repair(t, disk, test.leader, test.compact, finders["a backwards reader"]); err != nil {
 				t.Error(err)
-			}
-		})
-	}
-}
-
-// A follower that copies a compacted log appends batches after gaps. After a kill, the last of them looks like a batch with a
-// damaged base offset.
-func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
-	_, batches := stoppedLog(t, false)
-	compacted := []entry{batches[0], batches[2], batches[5]}
-	for _, test := range []struct {
-		name            string
-		salvage, killed bool
-		kept            int
-	}{
-		{"killed", true, true, 2},
-		{"killed, without another replica", false, true, 3},
-		{"stopped", true, false, 3},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			disk := copiedLog(t, compacted, test.killed)
-			o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact, cfg.Salvage = true, test.salvage })
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = o.dir.Close() }()
-			end, lost := compacted[test.kept-1].next, test.kept < len(compacted)
-			if o.log.EndOffset() != end || o.log.LostDurable() != lost || o.log.Damaged() {
-				t.Errorf("end offset %d, LostDurable %t, Damaged %t; want %d, %t, false", o.log.EndOffset(), o.log.LostDurable(), o.log.Damaged(), end, lost)
-			}
-			if got, want := asideFiles(t, disk), len(compacted)-test.kept; got != want {
-				t.Errorf(".aside files = %d, want %d", got, want)
-			}
-			if err := o.log.LossRepaired(); err != nil || asideFiles(t, disk) > 0 {
-				t.Errorf("LossRepaired = %v, and left %d .aside files; want none", err, asideFiles(t, disk))
 			}
 		})
 	}

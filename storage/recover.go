@@ -247,11 +247,11 @@ func (r *recovery) handleInvalid(i int, f *openFile, w *walker, h *record.Header
 	}
 	damaged := w.next < r.durable
 	if !damaged && r.sameBoot {
-		followed, err := r.hasLaterBatches(i, f, w, h, reason)
+		torn, err := r.isTornByKill(i, f, w, h, reason)
 		if err != nil {
 			return err
 		}
-		damaged = followed && !writeBackFailed(f)
+		damaged = !torn && !writeBackFailed(f)
 	}
 	if damaged {
 		err := l.reportLoss(s, w.pos, w.next, reason)
@@ -299,27 +299,31 @@ func writeBackFailed(f *openFile) bool {
 	return err != nil && !isTemporary(err)
 }
 
-// hasLaterBatches returns whether valid batches follow the invalid one. They are a sign of damage: if a process dies
-// during a write, the incomplete batch is the last one in the file.
-func (r *recovery) hasLaterBatches(i int, f *openFile, w *walker, h *record.Header, reason error) (bool, error) {
+// isTornByKill returns whether an invalid batch counts as a write during which the process died. Such a batch is the last one
+// of the log, and only its end is missing. If the log has no other replica, the first condition is enough: a replica would copy a
+// damaged batch again, but the only replica could not be opened.
+func (r *recovery) isTornByKill(i int, f *openFile, w *walker, h *record.Header, reason error) (bool, error) {
 	s := r.l.segments[i]
 	for _, later := range r.l.segments[i+1:] {
 		if later.size > 0 {
-			return true, nil
+			return false, nil
 		}
 	}
 	if errors.Is(reason, errOverlap) && w.pos == 0 && int64(h.Size()) >= s.size {
 		// The only batch begins below the offset in the file name. startInside (start_inside.go) writes such a batch, and
 		// then renames the file. The crash came before the rename, so this is a torn tail.
-		return false, nil
+		return true, nil
+	}
+	if r.l.config.Load().Salvage {
+		return isCutShort(w, h, reason)
 	}
 	if errors.Is(reason, record.ErrTruncated) || errors.Is(reason, errBeyond) && h.BaseOffset == w.next {
-		return false, nil
+		return true, nil
 	}
 	_, _, found, err := record.Find(f, w.pos+1, s.size, func(h record.Header) bool {
 		return h.BaseOffset >= w.next && h.LastOffset()-s.base <= 1<<31-1 && h.LeaderEpoch >= w.epoch
 	})
-	return found, err
+	return !found, err
 }
 
 // removeSegments removes the segments from index i on. They lie above the recovery point, so their batches are not

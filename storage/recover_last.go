@@ -7,14 +7,16 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// A damaged base offset shows when the batch overlaps the next one (walk_blame.go). The last batch of a log has no next one, so
-// recovery compares it with the recovery point. If the batch begins where the previous one ends, or ends at the recovery point,
-// its offsets are right. Otherwise the gap before the batch has one of two causes:
+// Recovery usually recognises damage by the batches that follow it. This file has the rules for the last batch of a log.
 //
-//	the gap begins below the recovery point    the base offset is damaged: the recovery point was the end of a batch
-//	the gap begins at or above it              the base offset is damaged, or a follower was copying a compacted log
+// A damaged base offset makes a batch overlap the next one (walk_blame.go). So for the last batch, recovery uses the recovery point
+// instead. If a gap precedes the batch, and the batch does not end at the recovery point, there are two cases:
 //
-// In the second case, a replica removes the batch and copies it again. The only replica of a partition keeps the batch.
+//	the gap begins below the recovery point    corrupt, because the recovery point was the end of a batch
+//	the gap begins at or above it              unconfirmed: the batch is corrupt, or a follower was copying a compacted log
+//
+// A replica copies such a batch from the leader again. The only replica of a partition keeps an unconfirmed batch. In a compacted log
+// it keeps the batch in the first case, too: after a power cut, the saved recovery point may be older than the last compaction.
 
 var (
 	errMissesRecoveryPoint = errors.New("the last batch does not end at the recovery point")
@@ -24,18 +26,19 @@ var (
 // checkLast returns an error if the walker's current batch is the last readable one of the log, and may have a wrong base offset.
 func (r *recovery) checkLast(w *walker, h *record.Header) error {
 	cfg := r.l.config.Load()
-	// In a compacted log, a damaged base offset may also have closed the gap before the batch.
-	doubtful := w.followsGap(h) || cfg.Compact && h.NextOffset() < r.durable
-	switch {
-	case !doubtful || h.NextOffset() == r.durable || r.truncated || w.segment != r.l.active() || w.following(h) != wire.NoOffset:
+	// In a compacted log, a damaged base offset may also have closed the gap before the batch. The log then ends too early.
+	endsEarly := cfg.Compact && h.NextOffset() < r.durable && w.pos+int64(h.Size()) == w.limit
+	if !w.followsGap(h) && !endsEarly || h.NextOffset() == r.durable || r.truncated || w.segment != r.l.active() {
 		return nil
+	}
+	switch following, err := w.following(h); {
+	case err != nil || following != wire.NoOffset:
+		return err
 	case w.next >= r.durable && cfg.Salvage:
 		return errUnconfirmed
 	case w.next < r.durable && (cfg.Salvage || !cfg.Compact):
 		return errMissesRecoveryPoint
 	}
-	// The only replica keeps a compacted batch even in the first case: after a power cut, the saved recovery point may be older than
-	// the last compaction.
 	return nil
 }
 
@@ -57,4 +60,24 @@ func (r *recovery) removeUnconfirmed(f *openFile, w *walker) error {
 	}
 	r.truncated = true
 	return l.truncateSegment(s, f, w.pos, w.next)
+}
+
+// isCutShort returns whether the end of the file, from the walker's invalid batch on, can be the beginning of a valid batch. A killed
+// process leaves no other invalid bytes. The parameter "reason" says why the batch is invalid.
+func isCutShort(w *walker, h *record.Header, reason error) (bool, error) {
+	if !errors.Is(reason, errBeyond) {
+		return errors.Is(reason, record.ErrTruncated), nil
+	}
+	// The batch may also be complete, with a flipped bit in its length. Then its checksum is valid for the length without this bit.
+	for bit := range 31 {
+		shorter := *h
+		shorter.Length &^= 1 << bit
+		if shorter.Size() < record.HeaderBytes || w.pos+int64(shorter.Size()) > w.limit {
+			continue
+		}
+		if err := w.verify(&shorter); !errors.Is(err, errChecksum) {
+			return false, err
+		}
+	}
+	return true, nil
 }

@@ -32,7 +32,7 @@ func (w *walker) checkOverlap(h *record.Header) error {
 	if !w.followsGap(h) && h.Count > h.LastOffsetDelta {
 		return nil
 	}
-	following := w.following(h)
+	following, _ := w.following(h) // a read error concerns the next batch, and the walker meets it again there
 	if following == wire.NoOffset || h.NextOffset() <= following {
 		return nil
 	}
@@ -46,29 +46,32 @@ func (w *walker) checkOverlap(h *record.Header) error {
 }
 
 // following() returns the offset that follows the current batch, whose header is h: the base offset of the next batch, or
-// the end of the segment. It returns wire.NoOffset if this offset is unknown or unreadable.
-func (w *walker) following(h *record.Header) wire.Offset {
-	at := w.pos + int64(h.Size())
-	if at == w.limit {
-		if w.log == nil {
-			return wire.NoOffset
-		}
+// the end of the segment. It returns wire.NoOffset if this offset is unknown, or if no valid header follows.
+func (w *walker) following(h *record.Header) (wire.Offset, error) {
+	at, limit := w.pos+int64(h.Size()), w.limit
+	if at == limit && w.log != nil {
+		var end wire.Offset
 		// The segment may have grown since the walk began. Then it has a next batch.
-		if size, end := w.log.extent(w.segment); size <= at {
-			return end
+		if limit, end = w.log.extent(w.segment); limit <= at {
+			return end, nil
 		}
 	}
 	var b []byte
-	if at >= w.at && at+record.HeaderBytes <= w.at+int64(w.have) {
+	switch {
+	case at+record.HeaderBytes > limit:
+		return wire.NoOffset, nil
+	case at >= w.at && at+record.HeaderBytes <= w.at+int64(w.have):
 		b = w.window[at-w.at : w.have]
-	} else if b = make([]byte, record.HeaderBytes); readFull(w.r, b, at) != nil {
-		return wire.NoOffset
+	default:
+		b = make([]byte, record.HeaderBytes)
+		if err := readFull(w.r, b, at); err != nil {
+			return wire.NoOffset, &readError{err}
+		}
 	}
-	next, err := record.ParseHeader(b)
-	if err != nil || next.Consistent() != nil {
-		return wire.NoOffset
+	if next, err := record.ParseHeader(b); err == nil && next.Consistent() == nil {
+		return next.BaseOffset, nil
 	}
-	return next.BaseOffset
+	return wire.NoOffset, nil
 }
 
 // extent() returns the size of a segment in bytes, and the offset where the segment ends. This offset is wire.NoOffset if
@@ -94,10 +97,21 @@ func (w *walker) blamePrevious(h record.Header, reason error) (record.Header, er
 		return h, reason // the walk began here
 	}
 	current := w.cursor
-	w.cursor = w.previous
+	w.cursor, w.step = w.previous, scanWindow
 	if before, err := w.parse(); err == nil && errors.Is(w.verify(&before), errChecksum) {
 		return before, errChecksum
 	}
 	w.cursor = current
 	return h, reason
+}
+
+// trustsPrevious returns whether this process has written or verified the previous batch (trust.go). That is the usual case
+// for a consumer that reads a compacted log from gap to gap.
+func (w *walker) trustsPrevious() bool {
+	if w.log == nil {
+		return false
+	}
+	w.log.mu.RLock()
+	defer w.log.mu.RUnlock()
+	return w.segment.trust.ranges.covers(w.previous.pos, w.pos)
 }

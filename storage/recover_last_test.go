@@ -1,0 +1,108 @@
+package storage_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// Without another replica, the log must not continue at a wrong offset.
+func TestOnlyReplicaDoesNotOpenWithRaisedBaseOffsetOfLastBatch(t *testing.T) {
+	disk, _ := stoppedLog(t, false)
+	names := segmentFiles(t, disk)
+	p := placesOf(t, disk, names[len(names)-1])["last"]
+	p.flip(t, disk, 8*(record.BaseOffsetAt+6))
+	var corrupt *storage.CorruptionError
+	if _, err := openSession(disk, "boot-1", &history{}); !errors.As(err, &corrupt) || corrupt.Position != p.position {
+		t.Errorf("OpenLog = %v, want a CorruptionError at position %d", err, p.position)
+	}
+}
+
+// A follower that copies a compacted log appends batches after gaps. After a kill, the last of them looks like a batch with a
+// damaged base offset.
+func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
+	_, batches := stoppedLog(t, false)
+	compacted := []entry{batches[0], batches[2], batches[5]}
+	for _, test := range []struct {
+		name            string
+		salvage, killed bool
+		kept            int
+	}{
+		{"killed", true, true, 2},
+		{"killed, without another replica", false, true, 3},
+		{"stopped", true, false, 3},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			disk := copiedLog(t, compacted, test.killed)
+			o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact, cfg.Salvage = true, test.salvage })
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = o.dir.Close() }()
+			end, lost := compacted[test.kept-1].next, test.kept < len(compacted)
+			if o.log.EndOffset() != end || o.log.LostDurable() != lost || o.log.Damaged() {
+				t.Errorf("end offset %d, LostDurable %t, Damaged %t; want %d, %t, false", o.log.EndOffset(), o.log.LostDurable(), o.log.Damaged(), end, lost)
+			}
+			if got, want := asideFiles(t, disk), len(compacted)-test.kept; got != want {
+				t.Errorf(".aside files = %d, want %d", got, want)
+			}
+			if err := o.log.LossRepaired(); err != nil || asideFiles(t, disk) > 0 {
+				t.Errorf("LossRepaired = %v, and left %d .aside files; want none", err, asideFiles(t, disk))
+			}
+		})
+	}
+}
+
+// A killed process leaves only the beginning of a batch. Any other invalid batch may have been acknowledged.
+func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
+	batches := []entry{sizedBatch(0, 2), sizedBatch(2, 2)}
+	expect := func(disk *crashfs.FS, what string, lost bool) {
+		t.Helper()
+		o, err := reopen(disk, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if end := o.log.EndOffset(); end != batches[0].next || o.log.LostDurable() != lost {
+			t.Errorf("%s: end offset %d, LostDurable %t; want %d, %t", what, end, o.log.LostDurable(), batches[0].next, lost)
+		}
+		_ = o.dir.Close()
+	}
+	for at := range sizedBatchBytes {
+		disk := copiedLog(t, batches, true)
+		edit(t, disk, segmentFiles(t, disk)[0], func(f storage.File) error { return f.Truncate(int64(sizedBatchBytes + at)) })
+		expect(disk, fmt.Sprintf("%d bytes of the last batch written", at), false)
+		if at < record.LeaderEpochAt || at >= record.MagicAt {
+			disk = copiedLog(t, batches, true)
+			place{file: segmentFiles(t, disk)[0], position: sizedBatchBytes}.flip(t, disk, 8*at+at%8)
+			expect(disk, fmt.Sprintf("a bit of byte %d flipped", at), true)
+		}
+	}
+}
+
+// Recovery reads the header after a batch that follows a gap. If this read fails, the batch must not count as the last one.
+func TestFailedReadDuringRecoveryRemovesNoBatchOfCompactedLog(t *testing.T) {
+	const large = 100 << 10 // more than recovery reads at once
+	batches := []entry{paddedBatch(1, 1, large), paddedBatch(3, 1, large), paddedBatch(4, 1, large)}
+	for failing := 1; failing <= 20; failing++ {
+		faults := faultfs.New(copiedLog(t, batches, true))
+		faults.Fail(faultfs.Rule{Kind: faultfs.Read, Match: func(name string) bool { return strings.HasSuffix(name, ".log") }, Nth: failing})
+		o, err := reopen(faults, func(cfg *storage.LogConfig) { cfg.Compact = true })
+		if err != nil {
+			if failing == 20 {
+				t.Fatalf("OpenLog = %v, want fewer than %d reads", err, failing)
+			}
+			continue
+		}
+		end, lost := o.log.EndOffset(), o.log.LostDurable()
+		_ = o.dir.Close()
+		if end != batches[2].next || lost {
+			t.Fatalf("read %d failed: end offset %d, LostDurable %t; want an error, or %d and false", failing, end, lost, batches[2].next)
+		}
+	}
+}
