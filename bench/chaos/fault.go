@@ -28,6 +28,7 @@ type Kind struct {
 	hits   hits
 	intact bool // whether the fault waits until the cluster can lose any broker without harm
 	loses  bool // whether a broker loses data that the other replicas must still have
+	silent bool // whether the broker may not notice that it has lost data
 	// lacks() returns why a run cannot have this fault, or "" if it can. The field is nil if every run can have the fault.
 	lacks func(cfg *Config) string
 	// inject() injects the fault and ends it. When inject() returns, every process runs again.
@@ -72,7 +73,7 @@ func Kinds() []*Kind {
 		{Name: "power", Help: "power cut: a broker dies, and its disk loses writes that were not synced", hits: oneBroker, lacks: lacksProcesses, inject: cutPower},
 		{Name: FaultBlackout, Help: "power cut of all brokers at the same time", hits: allBrokers, lacks: lacksSyncs, inject: cutAllPower},
 		{Name: "flip", Help: "bits of a segment change while its broker is down", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: flipBits},
-		{Name: "tear", Help: "the end of a segment is lost while its broker is down", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: tearTail},
+		{Name: "tear", Help: "the end of a segment is lost while its broker is down", hits: oneBroker, intact: true, loses: true, silent: true, lacks: lacksCopies, inject: tearTail},
 		{Name: "wipe", Help: "a broker loses its whole directory", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: wipe},
 		{Name: "clock", Help: "a broker restarts with a clock that is up to an hour wrong", hits: oneBroker, lacks: lacksProcesses, inject: changeClock},
 

@@ -116,7 +116,7 @@ func wipe(ctx context.Context, s *strike) error {
 
 // flipBits changes a few bits in a file of a partition.
 func flipBits(ctx context.Context, s *strike) error {
-	return s.damageFile(ctx, "flipped bits", func(f *os.File, size int64) error {
+	return s.damageFile(ctx, "flipped bits", fileSize, func(f *os.File, size int64) error {
 		for range 1 + s.random.IntN(3) {
 			one, at := make([]byte, 1), s.random.Int64N(size)
 			if _, err := f.ReadAt(one, at); err != nil {
@@ -132,25 +132,33 @@ func flipBits(ctx context.Context, s *strike) error {
 }
 
 // tearTail removes the end of a partition's file, although these bytes were synced.
+//
+// A broker notices this only if the file then ends below its recovery point. Otherwise the replica still counts as complete, and
+// loses acknowledged records if it is elected (cluster/GUARANTEES.md, "Damaged disks"). That needs a failure of the other replicas.
+// So if the round has other faults, tearTail makes the file end below the recovery point.
 func tearTail(ctx context.Context, s *strike) error {
-	return s.damageFile(ctx, "torn tail", func(f *os.File, size int64) error {
+	limit := fileSize
+	if s.combined {
+		limit = belowRecoveryPoint
+	}
+	return s.damageFile(ctx, "torn tail", limit, func(f *os.File, size int64) error {
 		return f.Truncate(size - 1 - s.random.Int64N(min(size, 4096)))
 	})
 }
 
 // damageFile kills a broker, changes a random file of a partition to which the run writes, and restarts the broker. change()
-// may damage the file anywhere below the position "size".
+// gets the file, and the size that limit() returns for it.
 //
 // Then damageFile reads the partition from this broker, so that the broker finds the damage at once. Without this read, the
 // broker's scrubber might need an hour to find the damage.
 //
 // A broker of an older version gets the new version at the restart, because the first release does not repair damaged logs.
-func (s *strike) damageFile(ctx context.Context, what string, change func(f *os.File, size int64) error) error {
+func (s *strike) damageFile(ctx context.Context, what string, limit extent, change func(f *os.File, size int64) error) error {
 	var damaged history.Place
 	var on int32
 	err := s.damage(ctx, what, func(m *testbed.Member) error {
 		m.UseBinary("")
-		path, size, err := s.pickSegment(m.Data())
+		path, size, err := s.pickSegment(m.Data(), limit)
 		if err != nil || size == 0 {
 			return err
 		}
@@ -176,15 +184,15 @@ func (s *strike) damageFile(ctx context.Context, what string, change func(f *os.
 	return err
 }
 
-// pickSegment returns a random segment in a broker's directory, and how many of its bytes the fault may damage. The size is 0 if
-// there is no such segment.
-func (s *strike) pickSegment(data string) (path string, size int64, err error) {
+// pickSegment returns a random segment in a broker's directory, for which limit() returns a size above 0. It also returns this
+// size, or 0 if there is no such segment.
+func (s *strike) pickSegment(data string, limit extent) (path string, size int64, err error) {
 	files, err := segmentFiles(data)
 	for err == nil && size == 0 && len(files) > 0 {
 		i := s.random.IntN(len(files))
 		path = files[i]
 		files = slices.Delete(files, i, i+1)
-		size, err = damageable(path, s.alone)
+		size, err = limit(path)
 	}
 	return path, size, err
 }

@@ -30,7 +30,7 @@ type nemesis struct {
 
 	disturbances disturbances
 
-	alone bool // the present round has only one fault
+	combined bool // the present round has several faults
 
 	mu    sync.Mutex
 	taken map[int]bool // brokers that a fault of this round has hit
@@ -53,7 +53,7 @@ var errNoVictim = errors.New("no broker is left for this fault")
 
 // begin() prepares the next round.
 func (n *nemesis) begin(round Round) {
-	n.alone = len(round.Strikes) == 1
+	n.combined = len(round.Strikes) > 1
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.taken = make(map[int]bool)

@@ -14,7 +14,8 @@ import (
 // The plan never asks for more than a cluster can survive by design:
 //
 //   - At most one fault of a round lets a broker lose data (Kind.loses). The run injects it only while the cluster survives the loss of any
-//     broker (Kind.intact). If the round has other faults, the broker must be able to notice the loss (see damageable).
+//     broker (Kind.intact).
+//   - If the broker may not notice the loss (Kind.silent), no other fault begins before the cluster has recovered: see tearTail.
 //   - A fault that hits all brokers is combined only with faults that hit no broker, such as an actor's panic (Kind.hits).
 type Plan struct {
 	random *rand.Rand
@@ -97,6 +98,9 @@ func (p *Plan) Next() Round {
 	}
 	if p.random.IntN(3) == 0 {
 		r.Patience = between(p.random, 0, time.Second)
+	}
+	if len(r.Strikes) == 1 && r.Strikes[0].Kind.silent {
+		r.Patience = healWithin
 	}
 	r.Pause = between(p.random, 200*time.Millisecond, time.Second)
 	return r

@@ -58,6 +58,9 @@ func TestPlanCombinesOnlyFaultsThatClusterSurvives(t *testing.T) {
 			if losses > 1 || all > 0 && processes > 1 {
 				t.Fatalf("plan with seed %d: round %d combines the faults %v, want only faults that the cluster survives together", seed, r.Number, names(r))
 			}
+			if len(r.Strikes) == 1 && r.Strikes[0].Kind.silent && r.Patience < healWithin {
+				t.Fatalf("plan with seed %d: round %d waits %s after the fault %v, want %s", seed, r.Number, r.Patience, names(r), healWithin)
+			}
 			if len(r.Strikes) > 1 {
 				together++
 			}

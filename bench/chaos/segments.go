@@ -36,19 +36,19 @@ func placeOf(segment string) (history.Place, error) {
 	return history.Place{Topic: name[:max(dash, 0)], Partition: int32(partition)}, err
 }
 
-// damageable() returns how many bytes at the beginning of a segment's file a fault may damage.
-//
-// A broker takes damage above the recovery point for an unfinished write, and its replica still counts as complete. If the other
-// replicas are down at that moment, this replica is elected without the damaged records (cluster/GUARANTEES.md, "Damaged disks").
-// So a fault damages this part only if it is the only fault of its round.
-func damageable(segment string, alone bool) (size int64, err error) {
-	if alone {
-		info, err := os.Stat(segment)
-		if err != nil {
-			return 0, err
-		}
-		return info.Size(), nil
+// The type extent measures a part at the beginning of a segment's file, in bytes.
+type extent func(segment string) (int64, error)
+
+func fileSize(segment string) (int64, error) {
+	info, err := os.Stat(segment)
+	if err != nil {
+		return 0, err
 	}
+	return info.Size(), nil
+}
+
+// belowRecoveryPoint returns the size of the batches in a segment's file that lie below the saved recovery point.
+func belowRecoveryPoint(segment string) (size int64, err error) {
 	point, err := recoveryPoint(segment)
 	if err != nil {
 		return 0, err

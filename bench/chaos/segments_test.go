@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-func TestOnlySingleFaultDamagesRecordsAboveRecoveryPoint(t *testing.T) {
+func TestSizeBelowRecoveryPointFollowsFromCheckpoint(t *testing.T) {
 	const batches = 5
 	var content []byte
 	for offset := range wire.Offset(batches) {
@@ -23,15 +22,13 @@ func TestOnlySingleFaultDamagesRecordsAboveRecoveryPoint(t *testing.T) {
 	}
 	for _, test := range []struct {
 		checkpoint string
-		alone      bool
 		want       int // batches
 	}{
-		{"0\n2\nchaos-keys 10 4\nchaos-keys 1 3\n", true, batches},
-		{"0\n2\nchaos-keys 10 4\nchaos-keys 1 3\n", false, 3},
-		{"0\n1\nchaos-keys 1 9\n", false, batches},
-		{"0\n1\nchaos 1 3\n", false, 0},
+		{"0\n2\nchaos-keys 10 4\nchaos-keys 1 3\n", 3},
+		{"0\n1\nchaos-keys 1 9\n", batches},
+		{"0\n1\nchaos 1 3\n", 0},
 	} {
-		t.Run(fmt.Sprintf("%q,alone=%t", test.checkpoint, test.alone), func(t *testing.T) {
+		t.Run(test.checkpoint, func(t *testing.T) {
 			data := t.TempDir()
 			segment := filepath.Join(data, "chaos-keys-1", "00000000000000000000.log")
 			if err := os.Mkdir(filepath.Dir(segment), 0o755); err != nil {
@@ -43,8 +40,8 @@ func TestOnlySingleFaultDamagesRecordsAboveRecoveryPoint(t *testing.T) {
 				}
 			}
 			want := int64(test.want * len(content) / batches)
-			if got, err := damageable(segment, test.alone); got != want || err != nil {
-				t.Errorf("bytes that the fault may damage = %d, %v; want %d", got, err, want)
+			if got, err := belowRecoveryPoint(segment); got != want || err != nil {
+				t.Errorf("bytes below the recovery point = %d, %v; want %d", got, err, want)
 			}
 		})
 	}
