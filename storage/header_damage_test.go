@@ -193,11 +193,11 @@ func paddedBatch(base wire.Offset, records, size int) entry {
 
 const sizedBatchBytes = 128
 
-// copiedLog returns the disk of a follower that has copied some batches, and was then stopped or killed.
+// copiedLog returns the disk of a follower that has copied some batches into one segment, and was then stopped or killed.
 func copiedLog(t *testing.T, batches []entry, killed bool) *crashfs.FS {
 	t.Helper()
 	disk := crashfs.New()
-	o, err := reopen(disk, nil)
+	o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.SegmentBytes = 1 << 20 })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,5 +242,24 @@ func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// The log has written both batches itself, so it trusts their checksums. But a follower must not get a gap instead of the second one.
+func TestReadDoesNotSkipBatchThatDamagedLengthIncludes(t *testing.T) {
+	disk := crashfs.New()
+	o, err := reopen(disk, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = o.dir.Close() }()
+	for base := wire.Offset(0); base < 6; base += 2 {
+		if _, err := o.log.AppendReplicated(sizedBatch(base, 2).bytes); err != nil {
+			t.Fatal(err)
+		}
+	}
+	place{file: segmentFiles(t, disk)[0]}.flip(t, disk, 8*(record.LengthAt+3)+7) // adds the size of one batch
+	if _, next, _, err := o.log.ReadBuffer(2, 6, 1); !errors.Is(err, wire.CorruptMessage) {
+		t.Errorf("ReadBuffer(2) = batches up to offset %d, %v; want %v", next, err, wire.CorruptMessage)
 	}
 }

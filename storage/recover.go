@@ -314,11 +314,11 @@ func (r *recovery) isTornByKill(i int, f *openFile, w *walker, h *record.Header,
 		// then renames the file. The crash came before the rename, so this is a torn tail.
 		return true, nil
 	}
-	if r.l.config.Load().Salvage {
-		return isCutShort(w, h, reason)
-	}
-	if errors.Is(reason, record.ErrTruncated) || errors.Is(reason, errBeyond) && h.BaseOffset == w.next {
-		return true, nil
+	switch cut, err := isCutShort(w, h, reason); {
+	case err != nil || !cut && r.l.config.Load().Salvage:
+		return false, err
+	case cut && (errors.Is(reason, record.ErrTruncated) || h.BaseOffset == w.next):
+		return true, nil // without a search for later batches, because the value of a record may look like a batch
 	}
 	_, _, found, err := record.Find(f, w.pos+1, s.size, func(h record.Header) bool {
 		return h.BaseOffset >= w.next && h.LastOffset()-s.base <= 1<<31-1 && h.LeaderEpoch >= w.epoch

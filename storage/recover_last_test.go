@@ -85,9 +85,46 @@ func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
 	}
 }
 
+// Such a batch looks as if it were cut short, but intact batches follow it.
+func TestBatchWithRaisedLengthIsDamagedAfterKill(t *testing.T) {
+	const length, offset = 8 * (record.LengthAt + 1), 8 * (record.BaseOffsetAt + 6)
+	plain := []entry{sizedBatch(0, 2), sizedBatch(2, 2), sizedBatch(4, 2)}
+	compacted := []entry{sizedBatch(0, 2), sizedBatch(3, 1), sizedBatch(4, 2)}
+	for name, test := range map[string]struct {
+		batches []entry
+		bits    []int // flipped in the second batch
+	}{
+		"one bit":                      {plain, []int{length}},
+		"two bits and the base offset": {plain, []int{length, length + 1, offset}},
+		"two bits after a gap":         {compacted, []int{length, length + 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			damaged := func() *crashfs.FS {
+				disk := copiedLog(t, test.batches, true)
+				for _, bit := range test.bits {
+					place{file: segmentFiles(t, disk)[0], position: sizedBatchBytes}.flip(t, disk, bit)
+				}
+				return disk
+			}
+			var corrupt *storage.CorruptionError
+			if _, err := reopen(damaged(), func(cfg *storage.LogConfig) { cfg.Salvage = false }); !errors.As(err, &corrupt) {
+				t.Errorf("only replica: OpenLog = %v, want a CorruptionError", err)
+			}
+			o, err := reopen(damaged(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = o.dir.Close() }()
+			if end := o.log.EndOffset(); end != test.batches[0].next || !o.log.LostDurable() {
+				t.Errorf("with other replicas: end offset %d, LostDurable %t; want %d, true", end, o.log.LostDurable(), test.batches[0].next)
+			}
+		})
+	}
+}
+
 // Recovery reads the header after a batch that follows a gap. If this read fails, the batch must not count as the last one.
 func TestFailedReadDuringRecoveryRemovesNoBatchOfCompactedLog(t *testing.T) {
-	const large = 100 << 10 // more than recovery reads at once
+	const large = 64 << 10 // as much as recovery reads at once, so that the next header needs another read
 	batches := []entry{paddedBatch(1, 1, large), paddedBatch(3, 1, large), paddedBatch(4, 1, large)}
 	for failing := 1; failing <= 20; failing++ {
 		faults := faultfs.New(copiedLog(t, batches, true))

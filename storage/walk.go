@@ -262,7 +262,7 @@ func (w *walker) advance(h *record.Header) {
 func (w *walker) seek(offset wire.Offset) (record.Header, error) {
 	for {
 		h, err := w.header()
-		if missed := errors.Is(err, io.EOF) || err == nil && h.BaseOffset > offset; missed && !w.trustsPrevious() {
+		if errors.Is(err, io.EOF) || err == nil && h.BaseOffset > offset {
 			return w.blamePrevious(h, err) // no batch holds the offset, perhaps because the previous header is damaged
 		}
 		if err != nil || h.LastOffset() >= offset {

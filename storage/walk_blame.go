@@ -104,14 +104,3 @@ func (w *walker) blamePrevious(h record.Header, reason error) (record.Header, er
 	w.cursor = current
 	return h, reason
 }
-
-// trustsPrevious returns whether this process has written or verified the previous batch (trust.go). That is the usual case
-// for a consumer that reads a compacted log from gap to gap.
-func (w *walker) trustsPrevious() bool {
-	if w.log == nil {
-		return false
-	}
-	w.log.mu.RLock()
-	defer w.log.mu.RUnlock()
-	return w.segment.trust.ranges.covers(w.previous.pos, w.pos)
-}
