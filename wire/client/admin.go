@@ -77,6 +77,20 @@ func plain(ids []wire.BrokerID) []int32 {
 	return list
 }
 
+// askForChange is like askWithRetries, but for a change of the cluster. It first looks for a broker that answers, and sends the change
+// only to this one. A second broker could carry out its copy much later, and undo what the caller has changed since.
+func (cl *Client) askForChange(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)
+	defer cancel()
+	return cl.retry(ctx, func() error {
+		addr, err := cl.askAddrs(ctx, cl.candidates(), wire.KindMetadata, &wire.MetadataRequest{}, new(wire.MetadataReply))
+		if err == nil {
+			_, err = cl.askAddrs(ctx, []string{addr}, kind, req, reply)
+		}
+		return err
+	})
+}
+
 // askWithRetries sends a request to any broker. It retries after temporary errors, until ctx ends or RequestTimeout has passed.
 func (cl *Client) askWithRetries(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)

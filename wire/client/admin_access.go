@@ -42,7 +42,7 @@ func (cl *Client) CreateACLs(ctx context.Context, acls ...ACL) error {
 	var refused []error
 	for part := range slices.Chunk(acls, aclsAtOnce) {
 		var reply wire.ErrorsReply
-		err := cl.askWithRetries(ctx, wire.KindCreateACLs, &wire.CreateACLsRequest{ACLs: part}, &reply)
+		err := cl.askForChange(ctx, wire.KindCreateACLs, &wire.CreateACLsRequest{ACLs: part}, &reply)
 		if err = checkCount(err, len(reply.Errors), len(part)); err != nil {
 			return errors.Join(append(refused, fmt.Errorf("create ACLs: %w", err))...)
 		}

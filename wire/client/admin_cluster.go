@@ -46,7 +46,7 @@ type Upgrade = wire.UpgradeProgress
 // FinishUpgrade only reports what it would do.
 func (cl *Client) FinishUpgrade(ctx context.Context, dryRun bool) (Upgrade, error) {
 	var reply wire.UpgradeProgress
-	if err := cl.askWithRetries(ctx, wire.KindFinishUpgrade, &wire.FinishUpgrade{DryRun: dryRun}, &reply); err != nil {
+	if err := cl.askForChange(ctx, wire.KindFinishUpgrade, &wire.FinishUpgrade{DryRun: dryRun}, &reply); err != nil {
 		return Upgrade{}, fmt.Errorf("finish the upgrade: %w", err)
 	}
 	return reply, nil
@@ -83,7 +83,7 @@ func (cl *Client) ClusterHealth(ctx context.Context) (Health, error) {
 // does not have are lost. If no partitions are given, the call applies to all partitions. The result has an outcome for each partition.
 func (cl *Client) ElectLeaders(ctx context.Context, unclean bool, partitions ...PartitionName) ([]PartitionOutcome, error) {
 	var reply wire.PartitionOutcomes
-	if err := cl.askWithRetries(ctx, wire.KindElectLeaders, &wire.ElectLeaders{Unclean: unclean, Partitions: partitions}, &reply); err != nil {
+	if err := cl.askForChange(ctx, wire.KindElectLeaders, &wire.ElectLeaders{Unclean: unclean, Partitions: partitions}, &reply); err != nil {
 		return nil, fmt.Errorf("elect leaders: %w", err)
 	}
 	return reply.Partitions, nil
@@ -93,7 +93,7 @@ func (cl *Client) ElectLeaders(ctx context.Context, unclean bool, partitions ...
 // The method Reassignments lists the partitions whose reassignment has not ended.
 func (cl *Client) Reassign(ctx context.Context, reassignments ...Reassignment) ([]PartitionOutcome, error) {
 	var reply wire.PartitionOutcomes
-	err := cl.askWithRetries(ctx, wire.KindAlterReassignments, &wire.AlterReassignments{Partitions: reassignments}, &reply)
+	err := cl.askForChange(ctx, wire.KindAlterReassignments, &wire.AlterReassignments{Partitions: reassignments}, &reply)
 	if err = checkCount(err, len(reply.Partitions), len(reassignments)); err != nil {
 		return nil, fmt.Errorf("reassign partitions: %w", err)
 	}
@@ -131,7 +131,7 @@ func (cl *Client) KeepBroker(ctx context.Context, id int32) error {
 
 func (cl *Client) removeBroker(ctx context.Context, id int32, cancel bool) (Removal, error) {
 	var reply wire.RemovedBroker
-	err := cl.askWithRetries(ctx, wire.KindRemoveBroker, &wire.RemoveBroker{Broker: wire.BrokerID(id), Cancel: cancel}, &reply)
+	err := cl.askForChange(ctx, wire.KindRemoveBroker, &wire.RemoveBroker{Broker: wire.BrokerID(id), Cancel: cancel}, &reply)
 	switch {
 	case err != nil && cancel:
 		return Removal{}, fmt.Errorf("cancel the removal of broker %d: %w", id, err)

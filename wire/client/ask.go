@@ -16,8 +16,8 @@ import (
 // then accepts connections and requests, but answers no request.
 const hedgeAfter = 100 * time.Millisecond
 
-// askAny sends a request to the brokers until one answers, connected brokers first. Several brokers may carry out the same request, so
-// the request must be safe to repeat.
+// askAny sends a request to the brokers until one answers, connected brokers first. Several brokers may carry out the same request, even
+// after askAny has returned. So a late copy of the request must do no harm.
 func (cl *Client) askAny(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
 	_, err := cl.askAddrs(ctx, cl.candidates(), kind, req, reply)
 	return err
