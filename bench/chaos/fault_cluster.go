@@ -69,8 +69,9 @@ func (s *strike) reassign(ctx context.Context, c *client.Client, partition int32
 		change.Replicas = append(change.Replicas, wire.BrokerID(id))
 	}
 	asked := false
-	return until(ctx, fmt.Sprintf("move %s/%d to %v", s.topic, partition, replicas), func(ctx context.Context) (bool, error) {
+	return until(ctx, fmt.Sprintf("move %s/%d to %v", s.topic, partition, replicas), func(context.Context) (bool, error) {
 		if !asked {
+			// Without the short time limit of a step: a broker could carry out an abandoned request later, and undo the next move.
 			outcomes, err := c.Reassign(ctx, change)
 			if err == nil && outcomes[0].Err != nil {
 				err = outcomes[0].Err
