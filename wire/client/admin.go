@@ -77,16 +77,24 @@ func plain(ids []wire.BrokerID) []int32 {
 	return list
 }
 
-// askForChange is like askWithRetries, but for a change of the cluster. It first looks for a broker that answers, and sends the change
-// only to this one. A second broker could carry out its copy much later, and undo what the caller has changed since.
+// askForChange is like askWithRetries, but for a change that the controller decides. It first looks for a broker that knows the controller,
+// and asks no other broker while it waits for this one. A second broker could carry out its copy much later, and undo what the caller
+// has changed since.
 func (cl *Client) askForChange(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)
 	defer cancel()
+	addrs := cl.candidates()
 	return cl.retry(ctx, func() error {
-		addr, err := cl.askAddrs(ctx, cl.candidates(), wire.KindMetadata, &wire.MetadataRequest{}, new(wire.MetadataReply))
-		if err == nil {
-			_, err = cl.askAddrs(ctx, []string{addr}, kind, req, reply)
+		var known wire.MetadataReply
+		addr, err := cl.askAddrs(ctx, addrs, wire.KindMetadata, &wire.MetadataRequest{}, &known)
+		addrs = cl.candidatesAfter(addr)
+		switch {
+		case err != nil:
+			return err
+		case known.Controller == wire.NoBroker:
+			return wire.Errorf(wire.NotController, "the broker at %s knows no controller: see troupe cluster health", addr)
 		}
+		_, err = cl.askAddrs(ctx, []string{addr}, kind, req, reply)
 		return err
 	})
 }

@@ -50,6 +50,25 @@ func (b waitingBroker) WriteMarkers(ctx context.Context, q *wire.WriteMarkers) w
 	return b.Broker.WriteMarkers(ctx, q)
 }
 
+// The type cutOffBroker is a broker that has lost its connections to the other brokers, so it knows no controller.
+type cutOffBroker struct{ waitingBroker }
+
+func (b cutOffBroker) View() wire.View { return withoutController{b.Broker.View()} }
+
+type withoutController struct{ wire.View }
+
+func (withoutController) Controller() wire.BrokerID { return wire.NoBroker }
+
+type wholeBroker interface {
+	native.Backend
+	native.Forwarder
+}
+
+// replace() lets another broker serve an address. No client may be connected to it.
+func (n *network) replace(addr string, b wholeBroker) {
+	n.servers[addr] = native.New(native.DefaultConfig(), b, b, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
+}
+
 func reassignFirstPartition(ctx context.Context, c *client.Client) error {
 	_, err := c.Reassign(ctx, client.Reassignment{Topic: "t", Replicas: []wire.BrokerID{2}})
 	return err
@@ -73,8 +92,7 @@ func TestSlowChangeIsSentToOnlyOneBroker(t *testing.T) {
 			threeBrokers(t, func(t *testing.T, n *network, b1, b2, _ *nativetest.Broker) {
 				var changes atomic.Int32
 				for addr, b := range map[string]*nativetest.Broker{"b1:9092": b1, "b2:9092": b2} {
-					waiting := waitingBroker{b, &changes}
-					n.servers[addr] = native.New(native.DefaultConfig(), waiting, waiting, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
+					n.replace(addr, waitingBroker{b, &changes})
 				}
 				c, err := client.NewWith(client.Config{Addrs: []string{"b1:9092", "b2:9092"}, Dial: n.dial})
 				if err != nil {
@@ -88,18 +106,27 @@ func TestSlowChangeIsSentToOnlyOneBroker(t *testing.T) {
 	}
 }
 
-func TestChangeSkipsHangingBroker(t *testing.T) {
-	threeBrokers(t, func(t *testing.T, n *network, _, _, _ *nativetest.Broker) {
-		n.hang("b1")
-		c, err := client.NewWith(client.Config{Addrs: []string{"b1:9092", "b2:9092"}, Dial: n.dial})
-		if err != nil {
-			t.Fatal(err)
-		}
-		began := time.Now()
-		err = reassignFirstPartition(t.Context(), c)
-		took := time.Since(began)
-		if err = errors.Join(err, c.Close()); err != nil || took > clientsShare {
-			t.Errorf("Reassign = %v after %s, want nil after at most %s", err, took, clientsShare)
-		}
-	})
+func TestChangeSkipsBrokerThatCannotCarryItOut(t *testing.T) {
+	for name, fail := range map[string]func(*network, *nativetest.Broker){
+		"hanging": func(n *network, _ *nativetest.Broker) { n.hang("b1") },
+		"cut off": func(n *network, b1 *nativetest.Broker) {
+			n.replace("b1:9092", cutOffBroker{waitingBroker{b1, new(atomic.Int32)}})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			threeBrokers(t, func(t *testing.T, n *network, b1, _, _ *nativetest.Broker) {
+				fail(n, b1)
+				c, err := client.NewWith(client.Config{Addrs: []string{"b1:9092", "b2:9092"}, Dial: n.dial})
+				if err != nil {
+					t.Fatal(err)
+				}
+				began := time.Now()
+				err = reassignFirstPartition(t.Context(), c)
+				took := time.Since(began)
+				if err = errors.Join(err, c.Close()); err != nil || took > clientsShare {
+					t.Errorf("Reassign = %v after %s, want nil after at most %s", err, took, clientsShare)
+				}
+			})
+		})
+	}
 }

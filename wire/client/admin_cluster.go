@@ -46,7 +46,7 @@ type Upgrade = wire.UpgradeProgress
 // FinishUpgrade only reports what it would do.
 func (cl *Client) FinishUpgrade(ctx context.Context, dryRun bool) (Upgrade, error) {
 	var reply wire.UpgradeProgress
-	if err := cl.askForChange(ctx, wire.KindFinishUpgrade, &wire.FinishUpgrade{DryRun: dryRun}, &reply); err != nil {
+	if err := cl.askWithRetries(ctx, wire.KindFinishUpgrade, &wire.FinishUpgrade{DryRun: dryRun}, &reply); err != nil {
 		return Upgrade{}, fmt.Errorf("finish the upgrade: %w", err)
 	}
 	return reply, nil

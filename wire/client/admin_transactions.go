@@ -270,7 +270,7 @@ func (cl *Client) AbortHanging(ctx context.Context, t OpenTransaction) error {
 		Identity: t.Producer, CoordinatorEpoch: -1, Partitions: []wire.TopicNamePartition{{Topic: t.Topic, Partition: t.Partition}},
 	}}}
 	var reply wire.WrittenMarkers
-	err := cl.askForChange(ctx, wire.KindWriteMarkers, &q, &reply)
+	err := cl.askOnce(ctx, wire.KindWriteMarkers, &q, &reply)
 	if err == nil && (len(reply.Markers) != 1 || len(reply.Markers[0].Errs) != 1) {
 		err = errAnswerCount
 	}
