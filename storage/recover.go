@@ -315,11 +315,14 @@ func (r *recovery) isTornByKill(i int, f *openFile, w *walker, h *record.Header,
 		return true, nil
 	}
 	switch cut, err := isCutShort(w, h, reason); {
-	case err != nil || !cut && r.l.config.Load().Salvage:
+	case err != nil:
 		return false, err
+	case !cut && r.l.config.Load().Salvage:
+		return false, nil
 	case cut && (errors.Is(reason, record.ErrTruncated) || h.BaseOffset == w.next):
-		return true, nil // without a search for later batches, because the value of a record may look like a batch
+		return true, nil // nothing suggests damage; a search could mistake the value of a record for a later batch
 	}
+	// Either the log has no other replica, or the batch follows a gap, so that its header may be damaged. Later batches decide.
 	_, _, found, err := record.Find(f, w.pos+1, s.size, func(h record.Header) bool {
 		return h.BaseOffset >= w.next && h.LastOffset()-s.base <= 1<<31-1 && h.LeaderEpoch >= w.epoch
 	})

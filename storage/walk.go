@@ -258,7 +258,7 @@ func (w *walker) advance(h *record.Header) {
 }
 
 // seek() moves to the first batch that holds the given offset or comes after this offset. It returns io.EOF if there is none. It
-// does not verify the checksum of this batch.
+// does not verify the checksum of this batch. But if the offset lies in a gap, it reads and verifies the whole batch before the gap.
 func (w *walker) seek(offset wire.Offset) (record.Header, error) {
 	for {
 		h, err := w.header()
