@@ -40,6 +40,8 @@ func until(ctx context.Context, what string, step func(ctx context.Context) (don
 
 // moveReplicas removes a replica of a random partition, and adds it again. The new replica copies the whole log.
 func moveReplicas(ctx context.Context, s *strike) error {
+	s.moving.Lock()
+	defer s.moving.Unlock()
 	partition := s.random.Int32N(max(1, int32(len(s.observer.Leaders()))))
 	replicas := s.observer.Replicas(partition)
 	if len(replicas) < 3 {
@@ -68,11 +70,13 @@ func (s *strike) reassign(ctx context.Context, c *client.Client, partition int32
 	for _, id := range replicas {
 		change.Replicas = append(change.Replicas, wire.BrokerID(id))
 	}
+	// The request does not get the short time limit of a step: a broker could carry out an abandoned request later, and undo the next move.
+	patient, cancel := testbed.Within(ctx, changeWithin)
+	defer cancel()
 	asked := false
 	return until(ctx, fmt.Sprintf("move %s/%d to %v", s.topic, partition, replicas), func(context.Context) (bool, error) {
 		if !asked {
-			// Without the short time limit of a step: a broker could carry out an abandoned request later, and undo the next move.
-			outcomes, err := c.Reassign(ctx, change)
+			outcomes, err := c.Reassign(patient, change)
 			if err == nil && outcomes[0].Err != nil {
 				err = outcomes[0].Err
 			}
@@ -86,6 +90,8 @@ func (s *strike) reassign(ctx context.Context, c *client.Client, partition int32
 
 // addBroker adds a broker to the cluster, moves a partition there, and removes the broker again.
 func addBroker(ctx context.Context, s *strike) (err error) {
+	s.moving.Lock()
+	defer s.moving.Unlock()
 	partition := s.random.Int32N(max(1, int32(len(s.observer.Leaders()))))
 	replicas := s.observer.Replicas(partition)
 	added, err := s.cluster.Spare()

@@ -30,7 +30,8 @@ type nemesis struct {
 
 	disturbances disturbances
 
-	combined bool // the present round has several faults
+	combined bool       // the present round has several faults
+	moving   sync.Mutex // held by a fault that moves replicas, because a second reassignment of a partition would replace the first
 
 	mu    sync.Mutex
 	taken map[int]bool // brokers that a fault of this round has hit
