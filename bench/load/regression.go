@@ -12,7 +12,7 @@ import (
 // regressionScenario compares the broker's CPU time per record with that of another version. Both brokers run at the same time and get the same
 // small loads in turns, so that other work on the machine affects both.
 func regressionScenario() scenario {
-	before, rounds, limit := "", 10, 1.5 // in ten runs on a busy machine, the ratio reached 1.4, although the code had not become slower
+	before, rounds, limit := "", 70, 1.25 // for the noise of the ratio, see bench/RESULTS.md
 	return scenario{
 		name: "regression", short: "Compare the CPU time of a broker with that of another version",
 		long:    "The command fails if this version needs more CPU time per record than the limit allows.",
@@ -59,12 +59,29 @@ var (
 	consumedCPU = quantity{"broker CPU per record consumed, ns", false}
 )
 
-// compareVersions returns the ratios of the CPU times of two binaries. In each round, both brokers get the same load. The warm-up rounds come
-// first and do not count, because the memory of the brokers still grows.
+// roundsPerStart is the number of rounds after which new brokers start. By chance, one of two processes may need 40 % more CPU time in
+// most of its rounds. With several starts, such a process hardly changes the median.
+const roundsPerStart = 10
+
+// compareVersions returns the ratios of the CPU times of two binaries.
 func compareVersions(ctx context.Context, work, before, now string, warmUp, rounds int) (ratios, error) {
 	c := comparison{
 		name: "batches of 16 KB", base: side{name: "before"}, tests: []side{{name: "now"}}, quantities: []quantity{producedCPU, consumedCPU},
 	}
+	var all []round
+	for len(all) < rounds {
+		more, err := measureVersions(ctx, work, before, now, warmUp, min(roundsPerStart, rounds-len(all)))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, more...)
+	}
+	return c.ratios(all, all, rounds), nil
+}
+
+// measureVersions starts a broker with each binary. In each round, both brokers get the same load. The warm-up rounds come
+// first and do not count, because the memory of the brokers still grows.
+func measureVersions(ctx context.Context, work, before, now string, warmUp, rounds int) ([]round, error) {
 	var versions [2]*version
 	for i, binary := range []string{before, now} {
 		v, err := startVersion(ctx, binary, work)
@@ -88,7 +105,7 @@ func compareVersions(ctx context.Context, work, before, now string, warmUp, roun
 			all = append(all, round{samples[0], samples[1:]})
 		}
 	}
-	return c.ratios(all, all, rounds), nil
+	return all, nil
 }
 
 // The type version is a broker of one version, with its clients.
