@@ -100,7 +100,11 @@ func expectEveryKey(t *testing.T, l *Log, keys int) {
 	// Read up to the end that the log has now, not the one it had at first. During the loop, a newer record of a key may be
 	// appended, and then compaction may remove the older one.
 	for from := l.StartOffset(); from < l.EndOffset(); {
-		b, next, _, err := l.ReadBuffer(from, l.EndOffset(), 600)
+		upTo := l.EndOffset()
+		b, next, _, err := l.ReadBuffer(from, upTo, 600)
+		if b == nil && err == nil && l.EndOffset()-upTo >= min(upTo-from, wire.Offset(keys)) {
+			continue // each of the requested keys has got a newer record meanwhile, so compaction may have removed all requested records
+		}
 		if err != nil || b == nil {
 			if from < l.StartOffset() {
 				from = l.StartOffset()
