@@ -173,7 +173,7 @@ func parseAssignments(topic string, texts []string) ([]client.Reassignment, erro
 		partition, brokers, found := strings.Cut(text, "=")
 		n, err := strconv.ParseInt(partition, 10, 32)
 		if !found || err != nil || n < 0 {
-			return nil, usagef("--assign %s: write a partition and its brokers, the leader first, as in --assign 0=1,2,3", text)
+			return nil, usagef("--assign %s: write a partition and its brokers, the preferred leader first, as in --assign 0=1,2,3", text)
 		}
 		if slices.ContainsFunc(moves, func(m client.Reassignment) bool { return int64(m.Partition) == n }) {
 			return nil, usagef("--assign has partition %d twice: write all its brokers in one --assign, as in --assign %d=1,2,3", n, n)

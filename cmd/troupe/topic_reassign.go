@@ -62,7 +62,7 @@ func newTopicReassign(std streams, bootstrap *string) *cobra.Command {
 	set := cmd.Flags()
 	set.StringVar(&f.brokers, "brokers", "", "`ids` of the brokers to spread the partitions over, comma separated")
 	set.Int16Var(&f.factor, "replication-factor", 0, "new `number` of replicas, with --brokers; 0 keeps the present number")
-	set.StringArrayVar(&f.assign, "assign", nil, "one partition's brokers, the leader first, as `partition=ids`; may be repeated")
+	set.StringArrayVar(&f.assign, "assign", nil, "one partition's brokers, preferred leader first, as `partition=ids`; may be repeated")
 	set.BoolVar(&f.cancel, "cancel", false, "cancel the reassignments that have not ended")
 	set.BoolVar(&f.dryRun, "dry-run", false, "show the plan, and move nothing")
 	set.IntVar(&f.atOnce, "at-once", 10, "maximum `number` of partitions that move at the same time")
@@ -296,7 +296,11 @@ func beginMoves(ctx context.Context, c *client.Client, batch []client.Reassignme
 	defer cancel()
 	outcomes, err := c.Reassign(ctx, batch...)
 	if err != nil {
-		return explain(err, "")
+		err = explain(err, "")
+		if ctx.Err() != nil { // a broker may have the request, and pass it on when there is a controller again
+			err = fmt.Errorf("%w; the move may still begin: check with \"troupe topic describe\"", err)
+		}
+		return err
 	}
 	for _, o := range outcomes {
 		if o.Err != nil {
