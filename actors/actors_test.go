@@ -70,6 +70,7 @@ func TestActorListDescribesEachActor(t *testing.T) {
 			})
 			return err == nil && reply.Failure() == nil
 		})
+		synctest.Wait() // the actors for the other partitions of the offsets topic may still be starting
 		all := c.ListActors(t.Context(), &wire.ListActors{Broker: 1, Limit: wire.MaxListedActors}).Brokers[0]
 		if all.Matching != len(all.Actors) {
 			t.Errorf("number of listed actors = %d, want all %d", len(all.Actors), all.Matching)
