@@ -13,14 +13,14 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// segmentFiles returns the segments in a broker's directory that belong to the topics of the run, and are not empty. The metadata
-// log is left out: with damaged metadata, a broker refuses to start, as it should.
+// segmentFiles returns the segment files of the test topics in a broker's data directory. It omits the metadata log, because a broker
+// with damaged metadata refuses to start.
 func segmentFiles(data string) (files []string, err error) {
 	err = filepath.WalkDir(data, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || !strings.HasPrefix(filepath.Base(filepath.Dir(path)), topic) {
 			return err
 		}
-		if info, err := entry.Info(); err == nil && info.Size() > 0 && filepath.Ext(path) == ".log" {
+		if filepath.Ext(path) == ".log" {
 			files = append(files, path)
 		}
 		return nil
