@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// headerBits returns the bits of a batch header that the tests flip, as 8*byte+bit. They belong to the fields that say where the next
-// batch begins: base offset, length and last offset. Two low bits of each field are always included, because the header still looks
+// headerBits returns the positions of the header bits that the tests flip, each as 8*byte+bit. The bits are a sample from three fields:
+// base offset, length and last offset delta. The sample always has two low bits of each field, because the header still looks
 // valid after a small change. epoch_repair_test.go flips bits of the leader epoch.
 func headerBits(t *testing.T) (bits []int) {
 	for at, size := range map[int]int{record.BaseOffsetAt: 8, record.LengthAt: 4, record.LastOffsetDeltaAt: 4} {
@@ -68,7 +68,8 @@ func eachPlace(t *testing.T, test func(t *testing.T, killed bool, p place)) {
 	}
 }
 
-// readUntilDamage reads one batch at a time. No read may return another batch than the one in the list, or none.
+// readUntilDamage reads the given batches one by one, until the log reports damage. It returns an error if a read returns a wrong batch
+// or no batch.
 func readUntilDamage(l *storage.Log, batches iter.Seq2[int, entry]) error {
 	for _, e := range batches {
 		if e.base >= l.EndOffset() {
@@ -99,12 +100,12 @@ type finder func(o *reopenedLog, batches []entry) error
 var finders = map[string]finder{
 	"the scrubber": func(o *reopenedLog, _ []entry) error { o.dir.Scrub(); return nil },
 	"a reader":     func(o *reopenedLog, batches []entry) error { return readUntilDamage(o.log, slices.All(batches)) },
-	// This reader skips the damaged batch first, and reads only its header for that.
+	// This reader begins with the last batch. To find later batches, it relies on the damaged header before it has verified that batch.
 	"a backwards reader": func(o *reopenedLog, batches []entry) error { return readUntilDamage(o.log, slices.Backward(batches)) },
 }
 
-// repair() does what a broker does with a replica: it opens the log and lets find() look for damage. It then sets the damage aside,
-// and appends the leader's batches from the end of the log on. After this, the log must have exactly the leader's batches.
+// repair() repairs a follower's log as a broker does. It opens the log, and lets find() look for damage. It then truncates the log at
+// the damage, and appends the missing batches of the leader. It returns an error unless the log then equals the leader's log.
 func repair(t *testing.T, disk *crashfs.FS, leader []entry, compact bool, find finder) error {
 	t.Helper()
 	o, err := reopen(disk, func(cfg *storage.LogConfig) { cfg.Compact = compact })
@@ -169,7 +170,7 @@ func TestVerifyNamesBatchWithRaisedBaseOffset(t *testing.T) {
 	}
 }
 
-// sizedBatch returns a batch of 128 bytes. A flipped bit in its length makes it end exactly where a later batch ends.
+// sizedBatch returns a batch of 128 bytes. This size is a power of two, so one flipped bit can extend a batch by exactly one other batch.
 func sizedBatch(base wire.Offset, records int) entry {
 	return paddedBatch(base, records, sizedBatchBytes)
 }
@@ -214,7 +215,7 @@ func copiedLog(t *testing.T, batches []entry, killed bool) *crashfs.FS {
 	return disk
 }
 
-// In these cases no header looks invalid, and no batch overlaps the next one.
+// A damaged header can look valid, and overlap no other batch. The replica must still detect the damage.
 func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
 	const lowestOfOffset, lowestOfLength = 8 * (record.BaseOffsetAt + 7), 8 * (record.LengthAt + 3)
 	plain := []entry{sizedBatch(0, 2), sizedBatch(2, 2), sizedBatch(4, 2), sizedBatch(6, 2)}
@@ -245,7 +246,8 @@ func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
 	}
 }
 
-// The log has written both batches itself, so it trusts their checksums. But a follower must not get a gap instead of the second one.
+// The damaged length of the first batch also covers the second batch. A read of the second batch must fail. If the read returned the
+// third batch instead, a follower would silently miss records.
 func TestReadDoesNotSkipBatchThatDamagedLengthIncludes(t *testing.T) {
 	disk := crashfs.New()
 	o, err := reopen(disk, nil)

@@ -299,9 +299,9 @@ func writeBackFailed(f *openFile) bool {
 	return err != nil && !isTemporary(err)
 }
 
-// isTornByKill returns whether an invalid batch counts as a write during which the process died. Such a batch is the last one
-// of the log, and only its end is missing. If the log has no other replica, the first condition is enough: a replica would copy a
-// damaged batch again, but the only replica could not be opened.
+// isTornByKill returns whether an invalid batch counts as a write that a kill has interrupted. Such a batch is the last one of the log,
+// and only its end is missing. In the only replica of a partition, every invalid last batch counts as torn. Otherwise the partition
+// would stay offline, because no other replica can repair the log.
 func (r *recovery) isTornByKill(i int, f *openFile, w *walker, h *record.Header, reason error) (bool, error) {
 	s := r.l.segments[i]
 	for _, later := range r.l.segments[i+1:] {

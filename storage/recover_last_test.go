@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// Without another replica, the log must not continue at a wrong offset.
+// The only replica of a partition cannot copy the damaged batch again. If its log opened, new records would get wrong offsets.
 func TestOnlyReplicaDoesNotOpenWithRaisedBaseOffsetOfLastBatch(t *testing.T) {
 	disk, _ := stoppedLog(t, false)
 	names := segmentFiles(t, disk)
@@ -59,7 +59,7 @@ func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
 	}
 }
 
-// A killed process leaves only the beginning of a batch. Any other invalid batch may have been acknowledged.
+// If a kill interrupts a write, the last batch is incomplete and was not acknowledged. Any other invalid batch may have been acknowledged.
 func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
 	batches := []entry{sizedBatch(0, 2), sizedBatch(2, 2)}
 	expect := func(disk *crashfs.FS, what string, lost bool) {
@@ -85,7 +85,8 @@ func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
 	}
 }
 
-// Such a batch looks as if it were cut short, but intact batches follow it.
+// A damaged length can reach beyond the end of the file, as the length of a torn write does. Recovery must still report corruption,
+// because intact batches follow.
 func TestBatchWithRaisedLengthIsDamagedAfterKill(t *testing.T) {
 	const length, offset = 8 * (record.LengthAt + 1), 8 * (record.BaseOffsetAt + 6)
 	plain := []entry{sizedBatch(0, 2), sizedBatch(2, 2), sizedBatch(4, 2)}

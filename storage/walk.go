@@ -71,12 +71,12 @@ type walker struct {
 	at     int64 // file position of the window's first byte
 	have   int   // number of bytes in the window
 
-	// Both fields are nil if the file does not belong to an open log.
+	// The log and the segment to which the file belongs; nil if Dump or Verify reads the file without opening the log.
 	log     *Log
 	segment *segment
 }
 
-// The type cursor is the place of a walker between two batches.
+// The type cursor says where a batch begins, and what the walker knows from the batch before it.
 type cursor struct {
 	pos   int64            // position of the batch in the file
 	next  wire.Offset      // smallest valid base offset of the batch
@@ -101,7 +101,7 @@ func (l *Log) walk(r io.ReaderAt, s *segment, limit int64, step int) *walker {
 // begin() takes a window from the pool, and moves to the first batch.
 func (w *walker) begin() {
 	if w.segment != nil {
-		w.base = w.segment.base
+		w.base = w.segment.base // not in walk(), which would become too large to be inlined
 	}
 	w.window = windows.Get().(*[scanWindow]byte)
 	w.skipTo(0, w.base)

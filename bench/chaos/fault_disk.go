@@ -146,8 +146,8 @@ func tearTail(ctx context.Context, s *strike) error {
 	})
 }
 
-// damageFile kills a broker, changes a random file of a partition to which the run writes, and restarts the broker. change()
-// gets the file, and the size that limit() returns for it.
+// damageFile kills a broker, damages a random segment file of a test topic, and restarts the broker. The function change() causes
+// the damage. It gets the file, and the number of bytes that limit() returns for this file.
 //
 // Then damageFile reads the partition from this broker, so that the broker finds the damage at once. Without this read, the
 // broker's scrubber might need an hour to find the damage.

@@ -15,7 +15,8 @@ import (
 //
 //   - At most one fault of a round lets a broker lose data (Kind.loses). The run injects it only while the cluster survives the loss of any
 //     broker (Kind.intact).
-//   - If the broker may not notice the loss (Kind.silent), the next round waits for the recovery, for up to healWithin: see tearTail.
+//   - A broker may not notice that it has lost data (Kind.silent, see tearTail). After such a fault, the next round waits until the cluster
+//     has recovered, but at most for the time healWithin.
 //   - A fault that hits all brokers is combined only with faults that hit no broker, such as an actor's panic (Kind.hits).
 type Plan struct {
 	random *rand.Rand

@@ -77,9 +77,9 @@ func plain(ids []wire.BrokerID) []int32 {
 	return list
 }
 
-// askForChange is like askWithRetries, but for a change that the controller decides. It first looks for a broker that knows the controller,
-// and asks no other broker while it waits for this one. A second broker could carry out its copy much later, and undo what the caller
-// has changed since.
+// askForChange sends a request that changes the cluster's metadata, and retries like askWithRetries. It sends the request to one broker
+// at a time, and only to a broker that knows the controller. A second broker could forward its copy of the request much later, and so
+// undo a newer change.
 func (cl *Client) askForChange(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)
 	defer cancel()

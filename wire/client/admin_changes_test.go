@@ -64,7 +64,7 @@ type wholeBroker interface {
 	native.Forwarder
 }
 
-// replace() lets another broker serve an address. No client may be connected to it.
+// replace() makes the broker b serve an address of the test network. Call it before a client connects to this address.
 func (n *network) replace(addr string, b wholeBroker) {
 	n.servers[addr] = native.New(native.DefaultConfig(), b, b, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
 }
