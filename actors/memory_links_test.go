@@ -19,6 +19,7 @@ type memoryNetwork struct {
 	work    sync.WaitGroup                           // goroutines that deliver messages
 	room    int                                      // maximum number of messages in the queue of a bulk connection
 	loses   func(to wire.BrokerID, message any) bool // returns true for a message to drop; may be nil
+	loops   loopGuard
 }
 
 func newMemoryNetwork() *memoryNetwork {
@@ -265,9 +266,9 @@ func copyOf(e wire.Envelope, sender wire.BrokerID) wire.Envelope {
 // Send implements system.Links.
 func (l *memoryLinks) Send(to wire.BrokerID, incarnation wire.Incarnation, bulk bool, e wire.Envelope) error {
 	l.net.mu.Lock()
-	p, loses := l.out[to], l.net.loses
+	p, loses, admitted := l.out[to], l.net.loses, l.net.loops.admit(e.Message)
 	l.net.mu.Unlock()
-	if loses != nil && loses(to, e.Message) {
+	if !admitted || loses != nil && loses(to, e.Message) {
 		return nil
 	}
 	if p == nil || p.to.self.Incarnation != incarnation {
@@ -374,12 +375,15 @@ func (n *memoryNetwork) heal(a, b wire.BrokerID) {
 	}
 }
 
-// end() waits for the goroutines of the network. All brokers must have left.
+// end() waits for the goroutines of the network, and reports a busy loop. All brokers must have left.
 func (n *memoryNetwork) end(t *testing.T) {
 	t.Helper()
 	n.mu.Lock()
-	left := len(n.brokers)
+	left, loop := len(n.brokers), n.loops.err
 	n.mu.Unlock()
+	if loop != nil {
+		t.Error(loop)
+	}
 	if left > 0 {
 		t.Errorf("brokers on the network at the end of the test = %d, want 0", left)
 	}

@@ -17,7 +17,8 @@ import (
 // The raft node and the fetches may deliver the same entries. So an entry is applied only if it directly follows the
 // last entry in the metadata image.
 type observing struct {
-	leader wire.BrokerID // leader that the last reply named; it gets the next fetch
+	leader     wire.BrokerID // leader that the last reply named; it gets the next fetch
+	redirected bool          // the last reply was a refusal, and the next fetch followed without a pause
 
 	id       uint64        // id of the last fetch
 	asked    wire.BrokerID // broker that got the last fetch
@@ -90,8 +91,11 @@ func (c *controller) onFetched(ctx actor.Context, msg *wire.MetadataFetched) {
 	if o.leader == c.cfg.self {
 		o.leader = wire.NoBroker // this broker cannot fetch from itself
 	}
+	// After a refusal that names another broker as the leader, the next fetch needs no pause. But that broker may be unreachable, or
+	// may refuse, too. To prevent a busy loop, the pause is never skipped twice in a row.
+	o.redirected = msg.Err != nil && o.leader != wire.NoBroker && o.leader != msg.Sender && !o.redirected
 	if msg.Err != nil {
-		if o.leader == wire.NoBroker || o.leader == msg.Sender {
+		if !o.redirected {
 			o.deadline = c.cfg.now().Add(observePause)
 		}
 	} else if err := c.applyFetched(ctx, msg); err != nil {

@@ -46,7 +46,7 @@ func (c *controller) onFetch(ctx actor.Context, msg *wire.FetchMetadata) {
 	}
 	switch {
 	case c.node == nil || !c.leading && !c.following() && c.applied <= msg.Index:
-		ctx.Send(from, &wire.MetadataFetched{ID: msg.ID, Err: wire.NotController, Controller: c.controllerID})
+		ctx.Send(from, &wire.MetadataFetched{ID: msg.ID, Err: wire.NotController, Controller: c.linkedController()})
 	case c.applied > msg.Index || msg.MaxWaitMillis <= 0:
 		c.answerPoll(ctx, p)
 	default:
@@ -55,6 +55,15 @@ func (c *controller) onFetch(ctx actor.Context, msg *wire.FetchMetadata) {
 		}
 		c.serving.polls[msg.Sender] = p
 	}
+}
+
+// linkedController returns the controller if this broker has a link to it, or else NoBroker. A refusal names no other controller.
+// Otherwise, observers could pass the name of a dead controller back and forth, and would never notice its death.
+func (c *controller) linkedController() wire.BrokerID {
+	if _, linked := c.cfg.peers.Incarnation(c.controllerID); !linked {
+		return wire.NoBroker
+	}
+	return c.controllerID
 }
 
 // releasePolls answers the polls that have new entries or have reached their time limit.
