@@ -207,8 +207,11 @@ func (k *keeper) advanceRecoveryPoint(l *Log) bool {
 }
 
 // saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery
-// does not read the batches below the recovery point, so it needs these files.
+// does not read the batches below the recovery point, so it needs these files. The keeper and Close take turns: otherwise one of them
+// could find nothing left to save, and move the recovery point, while the write of the other one may still fail.
 func (l *Log) saveForRecovery() error {
+	l.saving <- struct{}{}
+	defer func() { <-l.saving }()
 	l.mu.RLock()
 	sealed := slices.Clone(l.unindexed)
 	active := l.active()

@@ -55,6 +55,9 @@ type Log struct {
 	transactionsFrom atomic.Int64
 
 	lastSync chan error // result of the last sync, which Close waits for
+	// The channel "saving" has a value while saveForRecovery runs. With a mutex instead, a test with virtual time would hang if
+	// Close had to wait for a slow disk.
+	saving chan struct{}
 
 	// Used by the appender alone.
 	requested     wire.Offset // end of the log at the last RequestSync

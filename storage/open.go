@@ -29,7 +29,10 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	if err := d.closeBefore(name); err != nil {
 		return nil, err
 	}
-	l := &Log{dir: d, ref: ref, path: filepath.Join(d.path, name.String()), requested: -1, lastSync: make(chan error, 1)}
+	l := &Log{
+		dir: d, ref: ref, path: filepath.Join(d.path, name.String()), requested: -1,
+		lastSync: make(chan error, 1), saving: make(chan struct{}, 1),
+	}
 	l.generation.Store(generations.Add(1))
 	l.stable.Store(math.MaxInt64)
 	l.transactionsFrom.Store(unknownTransactions)
@@ -218,18 +221,18 @@ func (l *Log) closeWith(producers []wire.ProducerBatch) error {
 	if l.closed.Swap(true) {
 		return nil
 	}
-	var err error
-	if l.dir.Err() == nil {
-		err = l.saveForClose(producers)
-		if err != nil && !isTemporary(err) && l.dir.Err() == nil {
-			err = l.wrap("close", l.EndOffset(), err)
-			l.dir.fail(err)
-		}
+	defer l.detach()
+	if l.dir.Err() != nil {
+		return nil // the recovery point must not move, because the leader epochs cannot be saved
 	}
-	if err == nil {
+	err := l.saveForClose(producers)
+	switch {
+	case err == nil:
 		l.dir.setRecoveryPoint(l, l.FlushedOffset())
+	case !isTemporary(err) && l.dir.Err() == nil:
+		err = l.wrap("close", l.EndOffset(), err)
+		l.dir.fail(err)
 	}
-	l.detach()
 	return err
 }
 
