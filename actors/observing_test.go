@@ -46,7 +46,7 @@ func TestIsolatedObserversDoNotConfirmTheControllerToEachOther(t *testing.T) {
 		time.Sleep(5 * time.Second) // the learner stops following, and fetches the log like an observer
 		cl.await("both brokers know the controller from other brokers", func() bool { return bothName(1) })
 
-		cl.net.lose(func(wire.BrokerID, any) bool { return true })
+		cl.net.lose(func(wire.BrokerID, any) bool { return true }) // so that both brokers lose all their links at once
 		cl.isolate(observer, learner)
 		cl.isolate(learner, observer)
 		cl.net.lose(nil)

@@ -172,7 +172,7 @@ type MetadataFetched struct {
 	Sender     BrokerID // not encoded
 	ID         uint64
 	Err        error
-	Controller BrokerID // the current controller, or NoBroker if the sender does not know it; with Err, also if it has no link to it
+	Controller BrokerID // the current controller, or NoBroker; a refusal names the controller only if the sender has a link to it
 	First      uint64   // index of the first entry, or of the snapshot
 	Snapshot   bool     // Data is a snapshot
 	Data       []byte   // the payload

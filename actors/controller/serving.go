@@ -57,8 +57,8 @@ func (c *controller) onFetch(ctx actor.Context, msg *wire.FetchMetadata) {
 	}
 }
 
-// linkedController returns the controller if this broker has a link to it, or else NoBroker. A refusal names no other controller.
-// Otherwise, observers could pass the name of a dead controller back and forth, and would never notice its death.
+// linkedController returns the controller if this broker has a link to it, or else NoBroker. A refusal must not name an unreachable
+// controller. Otherwise, observers could pass the name of a dead controller back and forth, and would never notice its death.
 func (c *controller) linkedController() wire.BrokerID {
 	if _, linked := c.cfg.peers.Incarnation(c.controllerID); !linked {
 		return wire.NoBroker
