@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -32,6 +33,9 @@ type cluster struct {
 	mu      sync.Mutex
 	members map[wire.BrokerID]*testBroker // running brokers
 }
+
+// patience limits the virtual time for the start or the stop of a broker. Without a limit, timers would keep a failed test running forever.
+const patience = 5 * time.Minute
 
 // blankDisk returns a disk with an empty /data.
 func blankDisk(t testing.TB) *crashfs.FS {
@@ -79,7 +83,9 @@ func (cl *cluster) start(id wire.BrokerID) {
 
 // begin() starts a broker on its disk, and returns the error if that fails.
 func (cl *cluster) begin(id wire.BrokerID) (*testBroker, error) {
-	return cl.beginWithin(cl.t.Context(), id)
+	ctx, cancel := context.WithTimeout(cl.t.Context(), patience)
+	defer cancel()
+	return cl.beginWithin(ctx, id)
 }
 
 func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBroker, error) {
@@ -160,7 +166,9 @@ func (cl *cluster) kill(id wire.BrokerID) {
 	delete(cl.members, id)
 	cl.mu.Unlock()
 	cl.net.leave(id)
-	if err := c.Stop(cl.t.Context()); err != nil {
+	ctx, cancel := context.WithTimeout(cl.t.Context(), patience)
+	defer cancel()
+	if err := c.Stop(ctx); err != nil {
 		cl.t.Errorf("stop of broker %d = %v, want no error", id, err)
 	}
 	for _, d := range c.dirs {
@@ -200,13 +208,9 @@ func (cl *cluster) memberOrAny(id wire.BrokerID) *testBroker {
 	return cl.anyLocked()
 }
 
-// anyLocked is like any(), for callers that hold cl.mu.
+// anyLocked is like any(), for callers that hold cl.mu. It panics if no broker runs.
 func (cl *cluster) anyLocked() *testBroker {
-	for id := wire.BrokerID(1); ; id++ {
-		if c := cl.members[id]; c != nil {
-			return c
-		}
-	}
+	return cl.members[slices.Min(slices.Collect(maps.Keys(cl.members)))]
 }
 
 // await() waits until condition() returns true, for at most 10 seconds. That is enough for a failover.

@@ -28,6 +28,7 @@ func TestAcknowledgedCommitsSurviveRandomFaults(t *testing.T) {
 	for n := range *havocSeeds {
 		seed := *havocSeed + uint64(n)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			explainHang(t)
 			synctest.Test(t, func(t *testing.T) {
 				h := &havoc{cluster: startCluster(t, havocBrokers), rng: seeded(seed), name: wire.OffsetsTopic}
 				defer h.end()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	mathrand "math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -60,6 +62,7 @@ func TestAcknowledgedRecordsSurviveRandomFaults(t *testing.T) {
 	for n := range *havocSeeds {
 		seed := *havocSeed + uint64(n)
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			explainHang(t)
 			synctest.Test(t, func(t *testing.T) {
 				h := &havoc{
 					cluster: startCluster(t, havocBrokers), rng: seeded(seed), name: "orders", replicated: seed%3 == 0,
@@ -125,11 +128,21 @@ func (h *havoc) settled() {
 	})
 }
 
-// logTrace logs the faults with their times if the test has failed.
+// logTrace logs the faults with their times if the test has failed. It also logs the partitions in the image of each broker.
 func (h *havoc) logTrace() {
-	if h.t.Failed() {
-		for _, line := range h.trace {
-			h.t.Log(line)
+	if !h.t.Failed() {
+		return
+	}
+	for _, line := range h.trace {
+		h.t.Log(line)
+	}
+	for _, id := range slices.Sorted(maps.Keys(h.members)) {
+		b := h.members[id]
+		h.t.Logf("broker %d: controller %d, reason why it is not ready: %v", id, b.View().Controller(), b.Ready())
+		for n := range int32(havocPartitions) {
+			if p, ok := b.View().Partition(h.topic, n); ok {
+				h.t.Logf("    %+v", p)
+			}
 		}
 	}
 }
