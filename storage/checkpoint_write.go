@@ -40,41 +40,30 @@ func (d *Dir) recoveryPoint(l *Log) wire.Offset {
 	return 0
 }
 
-// removeStaleCheckpoints durably removes the entries of deleted logs from the checkpoint files. It must run before a
-// log is created, because a deleted log may have had the same name.
-func (d *Dir) removeStaleCheckpoints() error {
-	d.mu.Lock()
-	stale := d.staleCheckpoints
-	d.mu.Unlock()
-	if !stale {
+// noteLowered records that checkpoint files have offsets which are too high: a log has become shorter, or was deleted. These files must
+// be written before new records get such offsets. Otherwise recovery would treat the new records as checked and synced.
+func (d *Dir) noteLowered(due uint32) {
+	d.due.Or(due)
+	d.lowered.Add(1)
+}
+
+// hasUnsavedLowering returns whether noteLowered was called since the last successful writeCheckpoints began.
+func (d *Dir) hasUnsavedLowering() bool { return d.lowered.Load() != d.loweredSaved.Load() }
+
+// saveLoweredCheckpoints writes the checkpoint files if they may have offsets which are too high. If the disk is full, the directory
+// refuses appends until the keeper has written the files.
+func (d *Dir) saveLoweredCheckpoints() error {
+	if !d.hasUnsavedLowering() {
 		return nil
 	}
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
-	d.mu.Lock()
-	d.staleCheckpoints = false
-	d.mu.Unlock()
-	d.due.Or(dueAll)
-	err := d.writeCheckpoints()
-	if err != nil {
-		d.mu.Lock()
-		d.staleCheckpoints = true
-		d.mu.Unlock()
+	if !d.hasUnsavedLowering() {
+		return nil // another goroutine has written the files meanwhile
 	}
-	return err
-}
-
-// saveLoweredCheckpoints writes the checkpoint files immediately. OpenLog calls it if recovery has found that a log ends
-// below its checkpointed offsets. The checkpoints must be lowered before new records get the offsets of the lost records.
-// If the disk is full, both the checkpoints and new records wait until there is room.
-func (d *Dir) saveLoweredCheckpoints() error {
-	d.keeper.ticking.Lock()
-	defer d.keeper.ticking.Unlock()
-	d.due.Or(dueStarts | dueRecovery | dueCleaned)
 	err := d.writeCheckpoints()
 	if IsFull(err) {
 		d.becomeFull()
-		return nil
 	}
 	return err
 }
@@ -90,8 +79,9 @@ const (
 	dueAll = dueStarts | dueRecovery | dueWatermarks | dueBoots | dueCleaned
 )
 
-// writeCheckpoints writes the checkpoint files whose content has changed.
+// writeCheckpoints writes the checkpoint files whose content has changed. The caller holds keeper.ticking.
 func (d *Dir) writeCheckpoints() error {
+	lowered := d.lowered.Load()
 	due := d.due.Swap(0)
 	for _, f := range []struct {
 		bit       uint32
@@ -119,6 +109,7 @@ func (d *Dir) writeCheckpoints() error {
 			return err
 		}
 	}
+	d.loweredSaved.Store(lowered)
 	if d.pagesDropped.Load() {
 		d.removeBootCheckpoint()
 	}

@@ -214,7 +214,7 @@ func (c *compaction) pace(bytes int64) error {
 // noteCleaned moves the cleaned offset up to the given one. It does nothing after a truncation, because the log may
 // have new records below this offset.
 func (l *Log) noteCleaned(limit wire.Offset, generation uint64) {
-	l.dir.keeper.ticking.Lock() // while the mutex is locked, no truncation can begin
+	l.dir.keeper.ticking.Lock() // no truncation can begin meanwhile
 	defer l.dir.keeper.ticking.Unlock()
 	if l.Generation() == generation && limit > l.CleanedOffset() {
 		l.cleaned.Store(int64(limit))

@@ -24,7 +24,7 @@ import (
 //
 // If a crash happens before step 1 is durable, recovery removes the new file. After a later crash, recovery repeats
 // steps 3 and 4. So the log has the old segments or the new one. Truncations and the keeper (a background goroutine)
-// also remove files and change checkpoints. Both must wait for the end of the swap, so the swap holds the mutex keeper.ticking.
+// also remove files and change checkpoints. Both must wait for the end of the swap, so the swap holds keeper.ticking.
 
 // swapName returns the name of a segment's file during a swap.
 func (l *Log) swapName(base, next wire.Offset) string {

@@ -63,9 +63,8 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 	name = name[:min(len(name), maxNameBytes-len(suffix))] + suffix
 	d.mu.Lock()
 	delete(d.partitions, at)
-	d.staleCheckpoints = true
 	d.mu.Unlock()
-	d.due.Or(dueAll)
+	d.noteLowered(dueAll)
 	to := filepath.Join(d.path, name)
 	if err := d.fsys.Rename(filepath.Join(d.path, at.String()), to); err != nil {
 		return err

@@ -37,6 +37,9 @@ type Dir struct {
 	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
 	closing   atomic.Bool
 
+	lowered      atomic.Uint64 // number of calls of noteLowered
+	loweredSaved atomic.Uint64 // value of Dir.lowered when the last successful writeCheckpoints began
+
 	background sync.WaitGroup // keeper, scrubber and cleaner
 	stopping   chan struct{}  // closed when they must stop
 
@@ -52,11 +55,10 @@ type Dir struct {
 	failed       chan struct{} // closed when the directory goes offline
 	err          error         // why the directory is offline; set before the channel Dir.failed is closed
 
-	mu               sync.Mutex
-	identity         Identity
-	partitions       map[partitionName]*partitionState
-	recentlyClosed   map[partitionName]bool // the keeper may still work on closed logs of these names
-	staleCheckpoints bool                   // the checkpoint files have entries of logs that no longer exist
+	mu             sync.Mutex
+	identity       Identity
+	partitions     map[partitionName]*partitionState
+	recentlyClosed map[partitionName]bool // the keeper may still work on closed logs of these names
 }
 
 const (
@@ -149,7 +151,9 @@ func (d *Dir) load() error {
 		d.partitions[name] = &partitionState{recovery: recovery[name], start: starts[name], hw: hws[name], cleaned: cleaned[name], recovered: boots.logs[name]}
 	}
 	gone := func(name partitionName) bool { return d.partitions[name] == nil }
-	d.staleCheckpoints = anyKey(recovery, gone) || anyKey(starts, gone) || anyKey(hws, gone) || anyKey(cleaned, gone) || anyKey(boots.logs, gone)
+	if anyKey(recovery, gone) || anyKey(starts, gone) || anyKey(hws, gone) || anyKey(cleaned, gone) || anyKey(boots.logs, gone) {
+		d.noteLowered(dueAll)
+	}
 	return nil
 }
 

@@ -23,7 +23,7 @@ type keeper struct {
 	reindexed []indexJob
 	removals  []removal
 
-	ticking sync.Mutex // locked while tick() works; truncation and compaction lock it to block the keeper
+	ticking diskLock // locked while tick() works; truncation and compaction lock it to block the keeper
 }
 
 type snapshotJob struct {
@@ -50,7 +50,7 @@ type indexJob struct {
 const indexFlushBytes = 32 << 20
 
 func newKeeper(d *Dir) *keeper {
-	return &keeper{dir: d, wake: make(chan struct{}, 1)}
+	return &keeper{dir: d, wake: make(chan struct{}, 1), ticking: newDiskLock()}
 }
 
 func (k *keeper) run() {
@@ -92,7 +92,7 @@ func (k *keeper) remove(l *Log, names ...string) {
 }
 
 // cancel() drops the pending work on some files of a log: those for which removed() returns true. The caller removes
-// these files, and the log may soon have new ones with the same names. The caller holds the mutex k.ticking.
+// these files, and the log may soon have new ones with the same names. The caller holds k.ticking.
 func (k *keeper) cancel(l *Log, removed func(wire.Offset, string) bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -117,7 +117,7 @@ func (k *keeper) tick() {
 	k.ticking.Lock()
 	defer k.ticking.Unlock()
 	d := k.dir
-	d.checkSpace()
+	mayResume := d.checkSpace()
 	if d.Err() != nil {
 		return
 	}
@@ -135,6 +135,10 @@ func (k *keeper) tick() {
 		if job.log.closed.Load() {
 			continue
 		}
+		if !job.log.opened.Load() {
+			k.reindex(job.log, job.s) // recovery still changes the indexes
+			continue
+		}
 		err := job.log.writeIndexes(job.s)
 		if isTemporary(err) {
 			k.reindex(job.log, job.s) // the next tick tries again
@@ -149,6 +153,8 @@ func (k *keeper) tick() {
 	}
 	if err := d.writeCheckpoints(); err != nil {
 		d.handleError("write the checkpoints of", nil, err)
+	} else if mayResume {
+		d.resumeAppends() // not earlier: see saveLoweredCheckpoints
 	}
 	unsynced := d.syncBefore(removals)
 	if d.Err() != nil {
@@ -207,11 +213,13 @@ func (k *keeper) advanceRecoveryPoint(l *Log) bool {
 }
 
 // saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery
-// does not read the batches below the recovery point, so it needs these files. The keeper and Close take turns: otherwise one of them
-// could find nothing left to save, and move the recovery point, while the write of the other one may still fail.
+// does not read the batches below the recovery point, so it needs these files.
+//
+// The keeper and Close must not run saveForRecovery at the same time. The second caller would find nothing to save, and would move the
+// recovery point before the first caller's write has succeeded.
 func (l *Log) saveForRecovery() error {
-	l.saving <- struct{}{}
-	defer func() { <-l.saving }()
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	l.mu.RLock()
 	sealed := slices.Clone(l.unindexed)
 	active := l.active()
@@ -243,6 +251,8 @@ func (l *Log) saveForRecovery() error {
 // the index of aborted transactions cannot be saved, writeSnapshot writes nothing, so that recovery reads the
 // transactions from the batches.
 func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	if err := l.saveTransactions(); errors.Is(err, errUnsaved) {
 		l.dir.log.Warn("producer snapshot skipped", "topic", l.ref.Topic, "partition", l.ref.Partition, "offset", offset, "err", err)
 		return nil
@@ -290,40 +300,3 @@ func (d *Dir) handleError(what string, l *Log, err error) {
 		d.fail(err)
 	}
 }
-
-// resumeBytes is the free space at which appends resume after the disk was full, if DirConfig.ReserveBytes is 0. With a
-// smaller limit, appends would resume and stop again whenever a small file is deleted.
-const resumeBytes = 1 << 20
-
-// checkSpace refuses appends while less than DirConfig.ReserveBytes is free. Appends resume only when slightly more
-// than ReserveBytes is free. Otherwise the state could change too often.
-func (d *Dir) checkSpace() {
-	if d.cfg.ReserveBytes == 0 && d.Writable() {
-		return
-	}
-	_, free, err := d.fsys.Space(d.path)
-	if err != nil {
-		d.log.Warn("free space cannot be read", "dir", d.path, "err", err)
-		return
-	}
-	d.unchecked.Store(0)
-	resume := d.cfg.ReserveBytes + d.cfg.ReserveBytes/8
-	if d.cfg.ReserveBytes == 0 {
-		resume = resumeBytes
-	}
-	switch {
-	case free < max(d.cfg.ReserveBytes, 1):
-		d.becomeFull()
-	case free >= resume && d.full.Swap(false):
-		d.log.Info("disk has free space again; appends are accepted", "dir", d.path, "free", free)
-	}
-}
-
-func (d *Dir) becomeFull() {
-	if !d.full.Swap(true) {
-		d.log.Warn("disk is full, or has less free space than log.dir.reserve.bytes; appends are refused", "dir", d.path, "reserve", d.cfg.ReserveBytes)
-	}
-}
-
-// errDiskFull is retriable: clients retry until their delivery timeout.
-var errDiskFull = wire.Errorf(wire.KafkaStorageError, "disk full: the log directory has no free space, or less than log.dir.reserve.bytes")

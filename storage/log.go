@@ -45,6 +45,7 @@ type Log struct {
 	queued      atomic.Bool // the log is in the syncer's queue
 	failedWrite atomic.Bool // a failed write left bytes after the end of the log; the syncer will truncate them
 	closed      atomic.Bool
+	abandoned   atomic.Bool   // the log was closed without saving anything, and its files may be gone
 	truncating  atomic.Bool   // a truncation was requested and has not ended
 	swaps       atomic.Uint64 // number of times that compaction replaced segments
 	lostDurable atomic.Bool   // damage has destroyed records, and they are not restored yet; see salvage.go
@@ -55,9 +56,6 @@ type Log struct {
 	transactionsFrom atomic.Int64
 
 	lastSync chan error // result of the last sync, which Close waits for
-	// The channel "saving" has a value while saveForRecovery runs. With a mutex instead, a test with virtual time would hang if
-	// Close had to wait for a slow disk.
-	saving chan struct{}
 
 	// Used by the appender alone.
 	requested     wire.Offset // end of the log at the last RequestSync
@@ -79,6 +77,8 @@ type Log struct {
 	truncateRequest  *truncateRequest // requested truncation that the syncer has not begun
 	openTransactions openTransactions // valid unless transactionsFrom is unknownTransactions
 
+	// The lock "saving" serialises the files that both the keeper and Close write. It is locked before the mutexes transacting and indexing.
+	saving diskLock
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.
 	reshaping sync.Mutex

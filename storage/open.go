@@ -31,7 +31,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	}
 	l := &Log{
 		dir: d, ref: ref, path: filepath.Join(d.path, name.String()), requested: -1,
-		lastSync: make(chan error, 1), saving: make(chan struct{}, 1),
+		lastSync: make(chan error, 1), saving: newDiskLock(),
 	}
 	l.generation.Store(generations.Add(1))
 	l.stable.Store(math.MaxInt64)
@@ -95,7 +95,7 @@ func (d *Dir) openFiles(l *Log) error {
 		if !isUnfinished(entries) {
 			return err
 		}
-		err := d.removeStaleCheckpoints()
+		err := d.saveLoweredCheckpoints() // a deleted log may have had the same name
 		if err == nil {
 			err = d.createPartitionDir(l.ref, l.path)
 		}
@@ -141,11 +141,14 @@ func (d *Dir) openFiles(l *Log) error {
 		d.due.Or(dueBoots)
 	}
 	d.mu.Unlock()
-	if known.start <= end && known.recovery <= end && known.cleaned <= end {
-		return nil
+	if known.start > end || known.recovery > end || known.cleaned > end {
+		d.noteLowered(dueStarts | dueRecovery | dueCleaned) // new records will get the checkpointed offsets
 	}
-	// Some checkpoints are above the log's end. Lower them, because new records will get these offsets.
-	return d.saveLoweredCheckpoints()
+	err = d.saveLoweredCheckpoints()
+	if IsFull(err) {
+		return nil // both the checkpoints and new records wait until there is room
+	}
+	return err
 }
 
 // OpenLogAsync calls OpenLog on another goroutine, which then passes the result to done(). If the directory is closing,
@@ -207,10 +210,11 @@ func (o *opener) stop() {
 }
 
 // Close makes the log durable, saves indexes and a producer snapshot for the next start, and closes the log. The
-// appender must not use the log afterwards.
+// appender must not use the log afterwards. During a truncation, Close saves no snapshot, because the producers' state may describe
+// removed batches.
 func (l *Log) Close() error {
 	var producers []wire.ProducerBatch
-	if cfg := l.config.Load(); cfg.Producers != nil && !l.closed.Load() {
+	if cfg := l.config.Load(); cfg.Producers != nil && !l.closed.Load() && !l.truncating.Load() {
 		producers = cfg.Producers()
 	}
 	return l.closeWith(producers)
@@ -267,6 +271,7 @@ func (l *Log) saveForClose(producers []wire.ProducerBatch) error {
 
 // abandon() closes the log without writing anything.
 func (l *Log) abandon() {
+	l.abandoned.Store(true)
 	l.closed.Store(true)
 	l.detach()
 }

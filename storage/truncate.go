@@ -95,13 +95,17 @@ func (d *Dir) truncate(truncations []*truncation) {
 	defer d.keeper.ticking.Unlock()
 	for _, t := range truncations {
 		t.start = t.log.StartOffset()
-		if t.err = t.plan(); d.Err() != nil {
+		if t.log.closed.Load() { // closed while the syncer waited for the keeper; another log may have its name by now
+			t.err = t.log.errClosed()
+		} else if t.err = t.plan(); d.Err() != nil {
 			t.err = d.errOffline()
 		}
 	}
 	err := d.lowerCheckpoints(truncations)
 	for _, t := range truncations {
 		switch {
+		case t.err != nil && t.log.closed.Load():
+			t.err = t.log.errClosed() // the files of a deleted log are missing, but the disk has not failed
 		case t.err != nil:
 			t.err = t.log.writeError("truncate", t.to, t.err)
 		case err != nil:
@@ -198,10 +202,12 @@ func (d *Dir) lowerCheckpoints(truncations []*truncation) error {
 			due |= d.lowerOffsets(t)
 		}
 	}
-	if due == 0 {
+	if due != 0 {
+		d.noteLowered(due)
+	}
+	if !d.hasUnsavedLowering() { // an earlier attempt may have lowered the offsets, and then failed to write them
 		return nil
 	}
-	d.due.Or(due)
 	return d.writeCheckpoints()
 }
 

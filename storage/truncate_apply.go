@@ -32,7 +32,7 @@ func (t *truncation) apply() error {
 	case err == nil:
 		l.dir.track(l)
 		return nil
-	case l.closed.Load():
+	case l.abandoned.Load():
 		return l.errClosed() // the log was deleted meanwhile
 	}
 	l.dir.fail(l.wrap("truncate", t.end, err))
