@@ -34,8 +34,8 @@ type cluster struct {
 	members map[wire.BrokerID]*testBroker // running brokers
 }
 
-// patience limits the virtual time for the start or the stop of a broker. Without a limit, timers would keep a failed test running forever.
-const patience = 5 * time.Minute
+// startStopTimeout limits the virtual time for the start or the stop of a broker. Without a limit, timers would keep a failed test running forever.
+const startStopTimeout = 5 * time.Minute
 
 // blankDisk returns a disk with an empty /data.
 func blankDisk(t testing.TB) *crashfs.FS {
@@ -83,7 +83,7 @@ func (cl *cluster) start(id wire.BrokerID) {
 
 // begin() starts a broker on its disk, and returns the error if that fails.
 func (cl *cluster) begin(id wire.BrokerID) (*testBroker, error) {
-	ctx, cancel := context.WithTimeout(cl.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(cl.t.Context(), startStopTimeout)
 	defer cancel()
 	return cl.beginWithin(ctx, id)
 }
@@ -166,7 +166,7 @@ func (cl *cluster) kill(id wire.BrokerID) {
 	delete(cl.members, id)
 	cl.mu.Unlock()
 	cl.net.leave(id)
-	ctx, cancel := context.WithTimeout(cl.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(cl.t.Context(), startStopTimeout)
 	defer cancel()
 	if err := c.Stop(ctx); err != nil {
 		cl.t.Errorf("stop of broker %d = %v, want no error", id, err)
