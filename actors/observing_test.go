@@ -37,7 +37,7 @@ func (cl *cluster) isolate(id wire.BrokerID, except ...wire.BrokerID) {
 // Two brokers know the controller only from the replies of voters. Then they can reach only each other. Neither may go on naming
 // the controller just because the other one names it.
 func TestIsolatedObserversDoNotConfirmTheControllerToEachOther(t *testing.T) {
-	withObserver(t, func(t *testing.T, cl *cluster, observer, learner wire.BrokerID) {
+	withObserver(t, func(_ *testing.T, cl *cluster, observer, learner wire.BrokerID) {
 		bothName := func(controller wire.BrokerID) bool {
 			return cl.members[observer].View().Controller() == controller && cl.members[learner].View().Controller() == controller
 		}

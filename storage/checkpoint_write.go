@@ -9,8 +9,9 @@ import (
 // partitionState holds the values of a partition that the checkpoint files save.
 type partitionState struct {
 	recovery, start, hw, cleaned wire.Offset
-	recovered                    bool // the log was recovered or created since the machine started
-	log                          *Log // nil: not open
+	recovered                    bool   // the log was recovered or created since the machine started
+	log                          *Log   // nil: not open
+	lowering                     uint64 // number of the last lowering of these offsets, or 0; see noteLowering
 }
 
 // update() sets the offsets to the current ones of the log, if the log is open.
@@ -40,25 +41,26 @@ func (d *Dir) recoveryPoint(l *Log) wire.Offset {
 	return 0
 }
 
-// noteLowered records that checkpoint files have offsets which are too high: a log has become shorter, or was deleted. These files must
-// be written before new records get such offsets. Otherwise recovery would treat the new records as checked and synced.
-func (d *Dir) noteLowered(due uint32) {
+// noteLowering records that checkpoint files have offsets which are too high: a log has become shorter, or was deleted. These files must
+// be written before new records get such offsets. Otherwise recovery would treat the new records as checked and synced. noteLowering
+// returns the number of this lowering.
+func (d *Dir) noteLowering(due uint32) uint64 {
 	d.due.Or(due)
-	d.lowered.Add(1)
+	return d.lowerings.Add(1)
 }
 
-// hasUnsavedLowering returns whether noteLowered was called since the last successful writeCheckpoints began.
-func (d *Dir) hasUnsavedLowering() bool { return d.lowered.Load() != d.loweredSaved.Load() }
+// isLoweringSaved returns whether the checkpoint files were written after the lowering with this number.
+func (d *Dir) isLoweringSaved(number uint64) bool { return number <= d.savedLowerings.Load() }
 
-// saveLoweredCheckpoints writes the checkpoint files if they may have offsets which are too high. If the disk is full, the directory
-// refuses appends until the keeper has written the files.
-func (d *Dir) saveLoweredCheckpoints() error {
-	if !d.hasUnsavedLowering() {
+// saveLowering writes the checkpoint files, unless they were written after the lowering with this number. If the disk is full, it returns
+// the error, and the directory refuses appends until the keeper has written the files.
+func (d *Dir) saveLowering(number uint64) error {
+	if d.isLoweringSaved(number) {
 		return nil
 	}
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
-	if !d.hasUnsavedLowering() {
+	if d.isLoweringSaved(number) {
 		return nil // another goroutine has written the files meanwhile
 	}
 	err := d.writeCheckpoints()
@@ -81,7 +83,15 @@ const (
 
 // writeCheckpoints writes the checkpoint files whose content has changed. The caller holds keeper.ticking.
 func (d *Dir) writeCheckpoints() error {
-	lowered := d.lowered.Load()
+	if d.Err() != nil {
+		return d.errOffline()
+	}
+	defer func() {
+		if d.pagesDropped.Load() { // the directory has gone offline meanwhile
+			d.removeBootCheckpoint()
+		}
+	}()
+	lowerings := d.lowerings.Load()
 	due := d.due.Swap(0)
 	for _, f := range []struct {
 		bit       uint32
@@ -109,10 +119,7 @@ func (d *Dir) writeCheckpoints() error {
 			return err
 		}
 	}
-	d.loweredSaved.Store(lowered)
-	if d.pagesDropped.Load() {
-		d.removeBootCheckpoint()
-	}
+	d.savedLowerings.Store(lowerings)
 	return nil
 }
 

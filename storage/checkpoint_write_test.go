@@ -101,6 +101,50 @@ func TestRepeatedOpenLowersCheckpoint(t *testing.T) {
 	checkEpochsAfterKill(t, disk, s.log)
 }
 
+// deleteOtherLog creates and deletes a log. The checkpoint files then have an entry that must be removed.
+func deleteOtherLog(t *testing.T, s *session) {
+	t.Helper()
+	other, err := s.dir.OpenLog(storage.LogRef{Topic: "other", ID: wire.TopicID{9}}, storage.DefaultLogConfig())
+	noError(t, err)
+	noError(t, s.tick())
+	noError(t, s.dir.DeleteLog(other))
+}
+
+func TestOpenAndTruncationNeedNoCheckpointAfterDeletionOfOtherLog(t *testing.T) {
+	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, _ *crashfs.FS) {
+		deleteOtherLog(t, s)
+		fsys.Fail(faultfs.Rule{Kind: faultfs.Open, Match: faultfs.Base("recovery-point*"), Err: syscall.EMFILE, Times: -1})
+		log, err := s.dir.OpenLog(crashRef, s.log.Config())
+		noError(t, err)
+		s.log = log
+		recoveryPoint := log.EndOffset()
+		noError(t, s.appendMany(2, 1))
+		log.RequestTruncate(recoveryPoint, false)
+		noError(t, (<-s.truncated).Err)
+	})
+}
+
+// The boot checkpoint would tell the next process that no unsynced pages were lost.
+func TestDirectoryThatGoesOfflineDuringTickKeepsNoBootCheckpoint(t *testing.T) {
+	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
+		deleteOtherLog(t, s)
+		gate := fsys.Hold("data/log-start-offset-checkpoint.tmp")
+		defer gate.Release()
+		go s.dir.Tick()
+		<-gate.Arrived()
+		fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("*.log")})
+		fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("cleaner*")}) // written after the boot checkpoint
+		if steps(s.appending(1, 1), s.sync) == nil {
+			t.Fatal("sync on a failing disk succeeded, want an error")
+		}
+		gate.Release()
+		synctest.Wait()
+		if !openAfterKill(t, disk).Dir().LostPages() {
+			t.Error("LostPages after a failed sync = false, want true")
+		}
+	})
+}
+
 // Recovery changes the indexes of a log without a lock, so the keeper must not read them meanwhile.
 func TestKeeperWritesNoIndexDuringRecovery(t *testing.T) {
 	const index = "data/orders-0/00000000000000000000.index"

@@ -64,7 +64,7 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 	d.mu.Lock()
 	delete(d.partitions, at)
 	d.mu.Unlock()
-	d.noteLowered(dueAll)
+	d.noteLowering(dueAll)
 	to := filepath.Join(d.path, name)
 	if err := d.fsys.Rename(filepath.Join(d.path, at.String()), to); err != nil {
 		return err

@@ -37,8 +37,8 @@ type Dir struct {
 	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
 	closing   atomic.Bool
 
-	lowered      atomic.Uint64 // number of calls of noteLowered
-	loweredSaved atomic.Uint64 // value of Dir.lowered when the last successful writeCheckpoints began
+	lowerings      atomic.Uint64 // number of calls of noteLowering
+	savedLowerings atomic.Uint64 // value of Dir.lowerings when the last successful writeCheckpoints began
 
 	background sync.WaitGroup // keeper, scrubber and cleaner
 	stopping   chan struct{}  // closed when they must stop
@@ -152,7 +152,7 @@ func (d *Dir) load() error {
 	}
 	gone := func(name partitionName) bool { return d.partitions[name] == nil }
 	if anyKey(recovery, gone) || anyKey(starts, gone) || anyKey(hws, gone) || anyKey(cleaned, gone) || anyKey(boots.logs, gone) {
-		d.noteLowered(dueAll)
+		d.noteLowering(dueAll)
 	}
 	return nil
 }

@@ -1,7 +1,7 @@
 package storage
 
-// diskLock is a lock whose holder waits for the disk. It is not a sync.Mutex, because testing/synctest stops virtual time while a
-// goroutine waits for a mutex. A test with a slow disk would then never end.
+// diskLock is a lock that may be held during disk I/O. It is not a sync.Mutex, because testing/synctest stops virtual time while a
+// goroutine waits for a mutex. A test with a slow disk would then never end. The zero value blocks forever: use newDiskLock.
 type diskLock chan struct{}
 
 func newDiskLock() diskLock { return make(diskLock, 1) }

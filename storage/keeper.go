@@ -23,7 +23,7 @@ type keeper struct {
 	reindexed []indexJob
 	removals  []removal
 
-	ticking diskLock // locked while tick() works; truncation and compaction lock it to block the keeper
+	ticking diskLock // locked while tick() works; other goroutines lock it while they write checkpoints or replace segments
 }
 
 type snapshotJob struct {
@@ -117,7 +117,9 @@ func (k *keeper) tick() {
 	k.ticking.Lock()
 	defer k.ticking.Unlock()
 	d := k.dir
-	mayResume := d.checkSpace()
+	if d.checkSpace() {
+		d.resumeAppends()
+	}
 	if d.Err() != nil {
 		return
 	}
@@ -153,8 +155,6 @@ func (k *keeper) tick() {
 	}
 	if err := d.writeCheckpoints(); err != nil {
 		d.handleError("write the checkpoints of", nil, err)
-	} else if mayResume {
-		d.resumeAppends() // not earlier: see saveLoweredCheckpoints
 	}
 	unsynced := d.syncBefore(removals)
 	if d.Err() != nil {

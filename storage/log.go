@@ -77,7 +77,8 @@ type Log struct {
 	truncateRequest  *truncateRequest // requested truncation that the syncer has not begun
 	openTransactions openTransactions // valid unless transactionsFrom is unknownTransactions
 
-	// The lock "saving" serialises the files that both the keeper and Close write. It is locked before the mutexes transacting and indexing.
+	// The lock "saving" serialises the writes of the files that both the keeper and Close save. It is locked before the mutexes
+	// transacting and indexing.
 	saving diskLock
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.

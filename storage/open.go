@@ -95,7 +95,7 @@ func (d *Dir) openFiles(l *Log) error {
 		if !isUnfinished(entries) {
 			return err
 		}
-		err := d.saveLoweredCheckpoints() // a deleted log may have had the same name
+		err := d.saveLowering(d.lowerings.Load()) // a deleted log may have had the same name
 		if err == nil {
 			err = d.createPartitionDir(l.ref, l.path)
 		}
@@ -140,11 +140,12 @@ func (d *Dir) openFiles(l *Log) error {
 		p.recovered = true
 		d.due.Or(dueBoots)
 	}
-	d.mu.Unlock()
 	if known.start > end || known.recovery > end || known.cleaned > end {
-		d.noteLowered(dueStarts | dueRecovery | dueCleaned) // new records will get the checkpointed offsets
+		p.lowering = d.noteLowering(dueStarts | dueRecovery | dueCleaned) // new records will get the checkpointed offsets
 	}
-	err = d.saveLoweredCheckpoints()
+	lowering := p.lowering // may also be from an earlier OpenLog or truncation that failed to write the checkpoints
+	d.mu.Unlock()
+	err = d.saveLowering(lowering)
 	if IsFull(err) {
 		return nil // both the checkpoints and new records wait until there is room
 	}

@@ -8,8 +8,8 @@ import "github.com/troupe-mq/troupe/wire"
 // smaller limit, appends would resume and stop again whenever a small file is deleted.
 const resumeBytes = 1 << 20
 
-// checkSpace refuses appends if less than DirConfig.ReserveBytes is free. It returns true if appends are refused, but may resume. For that,
-// slightly more than ReserveBytes must be free. Otherwise the state could change too often.
+// checkSpace refuses appends if less than DirConfig.ReserveBytes is free. It returns true if the directory is marked as full,
+// and has enough free space again. That is slightly more than ReserveBytes, so that the state does not change too often.
 func (d *Dir) checkSpace() (mayResume bool) {
 	if d.cfg.ReserveBytes == 0 && d.Writable() {
 		return false
@@ -30,7 +30,14 @@ func (d *Dir) checkSpace() (mayResume bool) {
 	return free >= resume && !d.Writable()
 }
 
+// resumeAppends makes a full directory accept appends again, after it has written any lowered checkpoints. The caller holds keeper.ticking.
 func (d *Dir) resumeAppends() {
+	if !d.isLoweringSaved(d.lowerings.Load()) {
+		if err := d.writeCheckpoints(); err != nil {
+			d.handleError("write the checkpoints of", nil, err)
+			return
+		}
+	}
 	d.full.Store(false)
 	d.log.Info("disk has free space again; appends are accepted", "dir", d.path)
 }

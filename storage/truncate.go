@@ -95,7 +95,8 @@ func (d *Dir) truncate(truncations []*truncation) {
 	defer d.keeper.ticking.Unlock()
 	for _, t := range truncations {
 		t.start = t.log.StartOffset()
-		if t.log.closed.Load() { // closed while the syncer waited for the keeper; another log may have its name by now
+		if t.log.closed.Load() {
+			// The log was closed while the syncer waited for the keeper. A new log may have the same name by now.
 			t.err = t.log.errClosed()
 		} else if t.err = t.plan(); d.Err() != nil {
 			t.err = d.errOffline()
@@ -104,7 +105,7 @@ func (d *Dir) truncate(truncations []*truncation) {
 	err := d.lowerCheckpoints(truncations)
 	for _, t := range truncations {
 		switch {
-		case t.err != nil && t.log.closed.Load():
+		case t.err != nil && t.log.abandoned.Load():
 			t.err = t.log.errClosed() // the files of a deleted log are missing, but the disk has not failed
 		case t.err != nil:
 			t.err = t.log.writeError("truncate", t.to, t.err)
@@ -196,32 +197,35 @@ func (l *Log) endBelow(s *segment, to wire.Offset) (int64, wire.Offset, wire.Lea
 
 // lowerCheckpoints durably lowers all checkpointed offsets that are above the new ends of the logs.
 func (d *Dir) lowerCheckpoints(truncations []*truncation) error {
-	due := uint32(0)
+	lowering := uint64(0)
 	for _, t := range truncations {
 		if t.err == nil {
-			due |= d.lowerOffsets(t)
+			lowering = max(lowering, d.lowerOffsets(t))
 		}
 	}
-	if due != 0 {
-		d.noteLowered(due)
-	}
-	if !d.hasUnsavedLowering() { // an earlier attempt may have lowered the offsets, and then failed to write them
+	if d.isLoweringSaved(lowering) {
 		return nil
 	}
 	return d.writeCheckpoints()
 }
 
-func (d *Dir) lowerOffsets(t *truncation) (due uint32) {
-	l, recovery := t.log, t.end
+// lowerOffsets lowers the offsets of a log in memory, and returns the number of the log's last lowering. That may be an earlier one, if
+// an earlier attempt has lowered the offsets and then failed to write them.
+func (d *Dir) lowerOffsets(t *truncation) uint64 {
+	l, recovery, due := t.log, t.end, uint32(0)
 	if t.keep == 0 {
 		recovery = 0 // a crash may leave no segment, which counts as damage if the recovery point is above 0
 	}
 	d.mu.Lock()
-	if p := d.partitions[l.ref.name()]; p != nil && p.log == l && p.recovery > recovery {
+	defer d.mu.Unlock()
+	p := d.partitions[l.ref.name()]
+	if p == nil || p.log != l {
+		return 0 // the log was deleted meanwhile
+	}
+	if p.recovery > recovery {
 		p.recovery = recovery
 		due |= dueRecovery
 	}
-	d.mu.Unlock()
 	if l.hw.Load() > int64(t.end) {
 		l.hw.Store(int64(t.end))
 		due |= dueWatermarks
@@ -234,7 +238,10 @@ func (d *Dir) lowerOffsets(t *truncation) (due uint32) {
 		l.cleaned.Store(int64(t.end))
 		due |= dueCleaned
 	}
-	return due
+	if due != 0 {
+		p.lowering = d.noteLowering(due)
+	}
+	return p.lowering
 }
 
 // report() allows appends again, unless another truncation is waiting. Then it sends the outcome to LogConfig.Truncated.
