@@ -58,7 +58,7 @@ func TestAcknowledgedCommitsSurviveRandomFaults(t *testing.T) {
 				stop()
 				clients.Wait()
 				for _, c := range groups {
-					if got := h.coordinator(c.group).committed(c.group, "orders"); got < c.acked || got > c.tried {
+					if got := c.finalOffset(); got < c.acked || got > c.tried {
 						t.Errorf("offset of group %s at the end = %d, want %d (last acknowledged) to %d (last sent)", c.group, got, c.acked, c.tried)
 					}
 					if c.commits < 10 || c.reads < 10 {
@@ -82,6 +82,27 @@ func (h *havoc) committers(seed uint64) (list []*committer) {
 		}
 	}
 	return list
+}
+
+// finalOffset returns the committed offset of the group. After a retriable error, it looks for the coordinator again, as a client
+// does: a preferred leader may take over the group's partition at any time.
+func (c *committer) finalOffset() (offset wire.Offset) {
+	c.t.Helper()
+	c.awaitAtMost(time.Minute, "a coordinator returns the offset of "+string(c.group), func() bool {
+		reply, err := c.coordinator(c.group).AskGroup(c.t.Context(), fetchOf(c.group, "orders"))
+		if err != nil && wire.Code(err).Retriable() {
+			return false
+		}
+		if err == nil {
+			err = reply.Failure()
+		}
+		if err != nil {
+			c.t.Fatalf("fetch of the offsets of group %s = %v, want no error", c.group, err)
+		}
+		offset = reply.(*wire.FetchedOffsets).Offsets[0].Offset
+		return true
+	})
+	return offset
 }
 
 // run() sends requests to the group's coordinator until ctx ends.
