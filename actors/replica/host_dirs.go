@@ -39,7 +39,8 @@ func (h *Host) adoptLogs(image *metadata.Local) {
 			if unreadable {
 				continue // storage has logged a warning
 			}
-			h.Sys.Logger.Warn("log is set aside: the metadata does not assign it to this broker", "topic", ref.Topic, "partition", ref.Partition, "dir", d.Path())
+			h.Sys.Logger.Warn("log is set aside: the metadata does not assign it to this broker; its directory gets the suffix -stray, and is never deleted",
+				"topic", ref.Topic, "partition", ref.Partition, "dir", d.Path())
 			if err := d.MarkStray(ref); err != nil {
 				h.Sys.Logger.Error("log cannot be set aside", "topic", ref.Topic, "partition", ref.Partition, "err", err)
 			}
