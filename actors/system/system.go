@@ -36,7 +36,7 @@ type System struct {
 	linked  sync.Map   // names of the actors that receive LinkUp and LinkDown
 	actors  actorTable // all actors of this broker, and their failures
 
-	work   sync.WaitGroup      // goroutines that Shutdown waits for
+	work   workers             // goroutines that Shutdown waits for
 	slots  *semaphore.Weighted // limits the number of background jobs that run at the same time
 	ending chan struct{}       // closed by End
 	lost   context.Context     // ends when the broker cannot continue; context.Cause returns the reason
