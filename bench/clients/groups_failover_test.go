@@ -25,6 +25,10 @@ func TestGroupSurvivesKillOfCoordinatingBroker(t *testing.T) {
 		restart(t, down)
 
 		third := c.join(k, how)
+		if third.name == "kcat" {
+			// If a broker dies while librdkafka 2.0 waits for its first metadata, the client may never send a JoinGroup request.
+			c.awaitListed(3)
+		}
 		down = c.killCoordinator(cluster) // during the rebalance
 		c.expectCommitted()
 		c.awaitShared(first, second, third)
@@ -45,6 +49,17 @@ func startThree(t *testing.T) *testbed.Cluster {
 		t.Fatal(err)
 	}
 	return cluster
+}
+
+// awaitListed waits until the coordinator lists a number of members. A rebalance may still be under way.
+func (c *testGroup) awaitListed(members int) {
+	c.t.Helper()
+	for began := time.Now(); time.Since(began) < settleLimit; time.Sleep(10 * time.Millisecond) {
+		if groups, err := c.admin.DescribeGroups(c.t.Context(), c.group); err == nil && len(groups[c.group].Members) >= members {
+			return
+		}
+	}
+	c.t.Fatalf("after %s, the coordinator lists fewer than %d members", settleLimit, members)
 }
 
 // killCoordinator kills the broker that coordinates the group.
