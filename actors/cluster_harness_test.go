@@ -272,6 +272,16 @@ func (cl *cluster) awaitVoters(want ...wire.BrokerID) {
 	})
 }
 
+// awaitLearners waits until all brokers are ready, and the metadata log has three voters and two learners.
+func (cl *cluster) awaitLearners() {
+	cl.t.Helper()
+	cl.awaitReady()
+	cl.await("there are three voters and two learners", func() bool {
+		q := cl.members[1].Quorum()
+		return len(q.Voters) == 3 && len(q.Learners) == 2
+	})
+}
+
 // awaitTopic waits until every running broker has a topic in its metadata image.
 func (cl *cluster) awaitTopic(name string) {
 	cl.t.Helper()

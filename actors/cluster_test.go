@@ -229,11 +229,7 @@ func TestBrokersThatDoNotVoteReceiveTheMetadata(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 6)
 		defer cl.end()
-		cl.awaitReady()
-		cl.await("there are three voters and two learners", func() bool {
-			q := cl.members[1].Quorum()
-			return len(q.Voters) == 3 && len(q.Learners) == 2
-		})
+		cl.awaitLearners()
 		for id, c := range cl.members {
 			c.topic(fmt.Sprint("by-", id), 1)
 		}
@@ -431,11 +427,7 @@ func TestObserverLinkedToOldControllerFindsNewController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 6)
 		defer cl.end()
-		cl.awaitReady()
-		cl.await("there are three voters and two learners", func() bool {
-			q := cl.members[1].Quorum()
-			return len(q.Voters) == 3 && len(q.Learners) == 2
-		})
+		cl.awaitLearners()
 		observer := cl.observer()
 		// Disconnect the controller from all brokers except the observer. The observer has to look for another controller,
 		// although its link to the old one still works.

@@ -16,16 +16,12 @@ func withObserver(t *testing.T, f func(t *testing.T, cl *cluster, observer, lear
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 6)
 		defer cl.end()
-		cl.awaitReady()
-		cl.await("there are three voters and two learners", func() bool {
-			q := cl.members[1].Quorum()
-			return len(q.Voters) == 3 && len(q.Learners) == 2
-		})
+		cl.awaitLearners()
 		f(t, cl, cl.observer(), cl.members[1].Quorum().Learners[0].Broker)
 	})
 }
 
-// isolate() disconnects a broker from all others, except from the given ones.
+// isolate() disconnects a broker from all other brokers except the listed ones.
 func (cl *cluster) isolate(id wire.BrokerID, except ...wire.BrokerID) {
 	for other := range cl.members {
 		if other != id && !slices.Contains(except, other) {

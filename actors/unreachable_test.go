@@ -86,11 +86,7 @@ func TestObserversNoticeThatThereIsNoController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 6)
 		defer cl.end()
-		cl.awaitReady()
-		cl.await("there are three voters and two learners", func() bool {
-			q := cl.members[1].Quorum()
-			return len(q.Voters) == 3 && len(q.Learners) == 2
-		})
+		cl.awaitLearners()
 		dead := cl.voters()[:2]
 		cl.killAtOnce(dead...)
 		cl.await("all running brokers show the dead brokers as unreachable", func() bool {

@@ -22,16 +22,16 @@ func TestRepeatedTruncationLowersCheckpoint(t *testing.T) {
 			t.Fatal("truncation without a free file descriptor succeeded, want an error")
 		}
 		s.log.RequestTruncate(3, false)
-		noError(t, (<-s.truncated).Err)
-		noError(t, s.appendMany(8, 2))
+		must(t, (<-s.truncated).Err)
+		must(t, s.appendMany(8, 2))
 		checkEpochsAfterKill(t, disk, s.log)
 	})
 }
 
 func TestNewLogWaitsUntilCheckpointOfDeletedLogIsRemoved(t *testing.T) {
 	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
-		noError(t, s.log.Close())
-		noError(t, s.dir.RemoveLog(crashRef))
+		must(t, s.log.Close())
+		must(t, s.dir.RemoveLog(crashRef))
 		gate := fsys.Hold("data/log-start-offset-checkpoint.tmp")
 		defer gate.Release()
 		opened := make(chan error, 2)
@@ -46,8 +46,8 @@ func TestNewLogWaitsUntilCheckpointOfDeletedLogIsRemoved(t *testing.T) {
 			t.Error("a log was created while the checkpoint had the deleted log, want OpenLog to wait")
 		}
 		gate.Release()
-		noError(t, <-opened)
-		noError(t, <-opened)
+		must(t, <-opened)
+		must(t, <-opened)
 		openAfterKill(t, disk)
 	})
 }
@@ -56,7 +56,7 @@ func TestNewLogWaitsUntilCheckpointOfDeletedLogIsRemoved(t *testing.T) {
 func shortenedLog(t *testing.T) *crashfs.FS {
 	t.Helper()
 	disk, h := crashfs.New(), &history{}
-	noError(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
+	must(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
 	edit(t, disk, "data/orders-0/00000000000000000000.log", func(f storage.File) error { return f.Truncate(int64(len(h.batches[0].bytes))) })
 	return disk
 }
@@ -67,7 +67,7 @@ func TestAppendsResumeOnlyAfterCheckpointIsLowered(t *testing.T) {
 		fsys := faultfs.New(disk)
 		fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("recovery-point*"), Err: syscall.ENOSPC})
 		s, err := openSession(fsys, "boot-1", &history{salvage: true})
-		noError(t, err)
+		must(t, err)
 		defer func() { _ = s.dir.Close() }()
 		gate := fsys.Hold("data/recovery-point-offset-checkpoint.tmp")
 		go s.dir.Tick()
@@ -77,7 +77,7 @@ func TestAppendsResumeOnlyAfterCheckpointIsLowered(t *testing.T) {
 		}
 		gate.Release()
 		synctest.Wait()
-		noError(t, s.appendMany(8, 2))
+		must(t, s.appendMany(8, 2))
 		checkEpochsAfterKill(t, disk, s.log)
 	})
 }
@@ -86,7 +86,7 @@ func TestRepeatedOpenLowersCheckpoint(t *testing.T) {
 	disk := shortenedLog(t)
 	fsys := faultfs.New(disk)
 	dir, err := storage.OpenDir(fsys, "data", dirConfig("boot-1"), nopLogger())
-	noError(t, err)
+	must(t, err)
 	defer func() { _ = dir.Close() }()
 	cfg := storage.DefaultLogConfig()
 	cfg.Salvage, cfg.Fsync = true, false
@@ -96,8 +96,8 @@ func TestRepeatedOpenLowersCheckpoint(t *testing.T) {
 	}
 	s := &session{h: &history{}, dir: dir}
 	s.log, err = dir.OpenLog(crashRef, cfg)
-	noError(t, err)
-	noError(t, s.appendMany(8, 2))
+	must(t, err)
+	must(t, s.appendMany(8, 2))
 	checkEpochsAfterKill(t, disk, s.log)
 }
 
@@ -105,9 +105,9 @@ func TestRepeatedOpenLowersCheckpoint(t *testing.T) {
 func deleteOtherLog(t *testing.T, s *session) {
 	t.Helper()
 	other, err := s.dir.OpenLog(storage.LogRef{Topic: "other", ID: wire.TopicID{9}}, storage.DefaultLogConfig())
-	noError(t, err)
-	noError(t, s.tick())
-	noError(t, s.dir.DeleteLog(other))
+	must(t, err)
+	must(t, s.tick())
+	must(t, s.dir.DeleteLog(other))
 }
 
 func TestOpenAndTruncationNeedNoCheckpointAfterDeletionOfOtherLog(t *testing.T) {
@@ -115,16 +115,16 @@ func TestOpenAndTruncationNeedNoCheckpointAfterDeletionOfOtherLog(t *testing.T) 
 		deleteOtherLog(t, s)
 		fsys.Fail(faultfs.Rule{Kind: faultfs.Open, Match: faultfs.Base("recovery-point*"), Err: syscall.EMFILE, Times: -1})
 		log, err := s.dir.OpenLog(crashRef, s.log.Config())
-		noError(t, err)
+		must(t, err)
 		s.log = log
 		recoveryPoint := log.EndOffset()
-		noError(t, s.appendMany(2, 1))
+		must(t, s.appendMany(2, 1))
 		log.RequestTruncate(recoveryPoint, false)
-		noError(t, (<-s.truncated).Err)
+		must(t, (<-s.truncated).Err)
 	})
 }
 
-// The boot checkpoint would tell the next process that no unsynced pages were lost.
+// After a failed fsync, the file boot-checkpoint must be removed. Otherwise the next process would trust the unsynced data.
 func TestDirectoryThatGoesOfflineDuringTickKeepsNoBootCheckpoint(t *testing.T) {
 	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
 		deleteOtherLog(t, s)
@@ -149,7 +149,7 @@ func TestDirectoryThatGoesOfflineDuringTickKeepsNoBootCheckpoint(t *testing.T) {
 func TestKeeperWritesNoIndexDuringRecovery(t *testing.T) {
 	const index = "data/orders-0/00000000000000000000.index"
 	disk, h := crashfs.New(), &history{}
-	noError(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
+	must(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
 	edit(t, disk, index, func(f storage.File) error {
 		size, err := f.Size()
 		if err == nil {
@@ -157,12 +157,12 @@ func TestKeeperWritesNoIndexDuringRecovery(t *testing.T) {
 		}
 		return err
 	})
-	noError(t, disk.Remove("data/orders-0/leader-epoch-checksum")) // recovery writes this file at its end
+	must(t, disk.Remove("data/orders-0/leader-epoch-checksum")) // recovery writes this file at its end
 
 	counted := faultfs.New(disk)
 	fsys := &openHook{FS: counted}
 	dir, err := storage.OpenDir(fsys, "data", dirConfig("boot-1"), nopLogger())
-	noError(t, err)
+	must(t, err)
 	defer func() { _ = dir.Close() }()
 	recovering, during, after := true, 0, 0
 	fsys.set("leader-epoch-checksum.tmp", func() {
@@ -179,7 +179,7 @@ func TestKeeperWritesNoIndexDuringRecovery(t *testing.T) {
 	cfg := storage.DefaultLogConfig()
 	cfg.IndexIntervalBytes = 150
 	_, err = dir.OpenLog(crashRef, cfg)
-	noError(t, err)
+	must(t, err)
 	recovering = false
 	dir.Tick()
 	if during > 0 || after == 0 {

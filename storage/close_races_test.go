@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// These tests close or delete a log during a tick of the keeper, or during a truncation.
+// These tests close or delete a log during a truncation, or while the keeper (the background goroutine of a log directory) writes files.
 
 // withFaultyLog runs a test with a log that has six batches of epoch 1 below its recovery point. The test can add faults to fsys, which
 // passes its calls on to disk.
@@ -26,25 +26,18 @@ func withFaultyLog(t *testing.T, test func(t *testing.T, s *session, fsys *fault
 		disk := crashfs.New()
 		fsys := faultfs.New(disk)
 		s, err := openSession(fsys, "boot-1", &history{})
-		noError(t, err)
+		must(t, err)
 		defer func() { _ = s.dir.Close() }()
-		noError(t, steps(s.appending(6, 1), s.sync, s.tick))
+		must(t, steps(s.appending(6, 1), s.sync, s.tick))
 		test(t, s, fsys, disk)
 	})
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // openAfterKill kills the process, and returns the log as the next process finds it.
 func openAfterKill(t *testing.T, disk *crashfs.FS) *storage.Log {
 	t.Helper()
 	next, err := openSession(disk.Kill(), "boot-1", &history{})
-	noError(t, err)
+	must(t, err)
 	t.Cleanup(func() { _ = next.dir.Close() })
 	return next.log
 }
@@ -62,18 +55,18 @@ func checkEpochsAfterKill(t *testing.T, disk *crashfs.FS, log *storage.Log) {
 func TestLogKeepsItsEpochsIfClosedInOfflineDirectory(t *testing.T) {
 	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
 		// The keeper writes the checkpoint of the log start first, and then the recovery points.
-		noError(t, steps(s.appending(1, 1), s.sync, func() error { return s.advance(1) }))
+		must(t, steps(s.appending(1, 1), s.sync, func() error { return s.advance(1) }))
 		gate := fsys.Hold("data/log-start-offset-checkpoint.tmp")
 		defer gate.Release()
 		go s.dir.Tick()
 		<-gate.Arrived()
 
-		noError(t, steps(s.appending(2, 2), s.sync, s.appending(1, 2)))
+		must(t, steps(s.appending(2, 2), s.sync, s.appending(1, 2)))
 		fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("*.log")})
 		if s.sync() == nil {
 			t.Error("sync on a failing disk succeeded, want an error")
 		}
-		noError(t, s.log.Close())
+		must(t, s.log.Close())
 		gate.Release()
 		synctest.Wait()
 		checkEpochsAfterKill(t, disk, s.log)
@@ -82,13 +75,13 @@ func TestLogKeepsItsEpochsIfClosedInOfflineDirectory(t *testing.T) {
 
 func TestLogKeepsItsEpochsIfClosedWhileKeeperFailsToSaveThem(t *testing.T) {
 	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
-		noError(t, steps(s.appending(2, 2), s.sync))
+		must(t, steps(s.appending(2, 2), s.sync))
 		fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("leader-epoch-checkpoint.tmp"), Err: syscall.ENOSPC})
 		gate := fsys.Hold("data/orders-0/leader-epoch-checkpoint.tmp")
 		go s.dir.Tick()
 		<-gate.Arrived()
 
-		noError(t, closeAtGate(s, gate))
+		must(t, closeAtGate(s, gate))
 		s.dir.Tick()
 		checkEpochsAfterKill(t, disk, s.log)
 	})
@@ -126,7 +119,7 @@ func TestCloseReportsHalfFinishedTruncation(t *testing.T) {
 
 func TestCloseDuringTruncationSavesNoStaleProducers(t *testing.T) {
 	withFaultyLog(t, func(t *testing.T, s *session, fsys *faultfs.FS, disk *crashfs.FS) {
-		noError(t, closeDuringTruncation(s, fsys, "data/recovery-point-offset-checkpoint.tmp", 3, false))
+		must(t, closeDuringTruncation(s, fsys, "data/recovery-point-offset-checkpoint.tmp", 3, false))
 		s.h.checkProducers(t, openAfterKill(t, disk))
 	})
 }
@@ -135,9 +128,9 @@ func TestDeletionDuringTruncationLeavesDirectoryOnline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &openHook{FS: crashfs.New()}
 		s, err := openSession(fsys, "boot-1", &history{})
-		noError(t, err)
+		must(t, err)
 		defer func() { _ = s.dir.Close() }()
-		noError(t, steps(s.appending(6, 1), s.sync, s.tick))
+		must(t, steps(s.appending(6, 1), s.sync, s.tick))
 		fsys.set(".log.tmp", func() { // the truncation creates the file of an empty segment
 			if err := s.dir.DeleteLog(s.log); err != nil {
 				t.Error(err)
@@ -156,11 +149,11 @@ func TestKeeperAndCloseDoNotWriteOneSnapshotAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys := &openHook{FS: crashfs.New()}
 		s, err := openSession(fsys, "boot-1", &history{})
-		noError(t, err)
+		must(t, err)
 		defer func() { _ = s.dir.Close() }()
-		noError(t, steps(s.appending(3, 1), s.sync, s.tick))
+		must(t, steps(s.appending(3, 1), s.sync, s.tick))
 		_, _, err = s.log.ApplyRetention(noon.AddDate(1, 0, 0), s.log.EndOffset())
-		noError(t, err)
+		must(t, err)
 
 		var writers atomic.Int32
 		goOn := make(chan struct{})
@@ -175,7 +168,7 @@ func TestKeeperAndCloseDoNotWriteOneSnapshotAtOnce(t *testing.T) {
 		}
 		close(goOn)
 		both.Wait()
-		noError(t, err)
+		must(t, err)
 	})
 }
 
