@@ -266,3 +266,22 @@ func TestEveryBrokerKnowsWarningsOfOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestWarningsAreListedWhenReasonsHaveNoRoom(t *testing.T) {
+	broker := wire.ClusterBroker{
+		Troubles: slices.Repeat([]string{"a disk is full"}, maxReasons+1),
+		Warnings: slices.Repeat([]string{"a port is open"}, maxReasons+2),
+	}
+	h := healthOf(metadata.NewImage().Local(1, nil), &wire.ClusterDescription{
+		Quorum:  wire.Quorum{Leader: 1, Voters: []wire.QuorumMember{{Broker: 1}, {Broker: 2}, {Broker: 3}}},
+		Brokers: []wire.ClusterBroker{broker},
+	})
+	want := append(slices.Repeat([]string{"broker 0: a port is open"}, maxReasons), "... and 2 more")
+	if !slices.Equal(h.Warnings, want) {
+		t.Errorf("warnings = %q, want %q", h.Warnings, want)
+	}
+	want = append(slices.Repeat([]string{"broker 0: a disk is full"}, maxReasons), "... and 13 more")
+	if !slices.Equal(h.Reasons, want) {
+		t.Errorf("reasons = %q, want %q", h.Reasons, want)
+	}
+}

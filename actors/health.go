@@ -31,7 +31,7 @@ type health struct {
 	limited bool // limitLosses has set MayLose
 	found   [reasonKinds][]string
 	advice  [reasonKinds]string // what to do about the first reason of each kind
-	more    int                 // number of reasons that were left out
+	more    [reasonKinds]int    // number of reasons that found has no room for
 
 	unreachable []wire.BrokerID
 }
@@ -61,7 +61,7 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 		h.checkReachable(&described.Brokers[i], image.Self)
 		h.addTroubles(&described.Brokers[i])
 		for _, warning := range described.Brokers[i].Warnings {
-			h.add(becauseWarned, "broker %d: %s", described.Brokers[i].ID, warning)
+			h.warn("broker %d: %s", described.Brokers[i].ID, warning)
 		}
 	}
 	h.checkQuorum(&described.Quorum)
@@ -84,7 +84,7 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 		h.addDamage(damaged)
 	}
 	h.MayLose = max(h.MayLose, 0)
-	h.Reasons = h.reasons()
+	h.Reasons, h.Warnings = h.reasons(), h.warnings()
 	for kind, reasons := range h.found {
 		if len(reasons) > 0 {
 			h.Advice = h.advice[kind]
@@ -110,16 +110,26 @@ func (h *health) adviseRestart(kind int, broker wire.BrokerID) {
 // reasons() returns at most maxReasons reasons, the most important ones first. If it leaves out reasons, a further element says
 // how many.
 func (h *health) reasons() (reasons []string) {
-	for _, kind := range h.found {
-		reasons = append(reasons, kind...)
+	all := 0
+	for kind, found := range h.found {
+		reasons, all = append(reasons, found...), all+len(found)+h.more[kind]
 	}
-	if over := len(reasons) - maxReasons; over > 0 {
-		reasons, h.more = reasons[:maxReasons], h.more+over
-	}
-	if h.more > 0 {
-		reasons = append(reasons, fmt.Sprintf("... and %d more", h.more))
+	if all > maxReasons {
+		reasons = append(reasons[:maxReasons], fmt.Sprintf("... and %d more", all-maxReasons))
 	}
 	return reasons
+}
+
+// warn adds a warning: a finding that changes neither Healthy nor MayLose. The sentence should say what to do.
+func (h *health) warn(format string, args ...any) { h.add(becauseWarned, format, args...) }
+
+// warnings returns at most maxReasons warnings. If it leaves out warnings, a further element says how many.
+func (h *health) warnings() []string {
+	warnings := slices.Clone(h.found[becauseWarned])
+	if more := h.more[becauseWarned]; more > 0 {
+		warnings = append(warnings, fmt.Sprintf("... and %d more", more))
+	}
+	return warnings
 }
 
 // checkController checks that the cluster has a controller.
@@ -228,7 +238,7 @@ func (h *health) limitLosses(n int, format string, args ...any) {
 
 func (h *health) add(kind int, format string, args ...any) {
 	if len(h.found[kind]) == maxReasons {
-		h.more++
+		h.more[kind]++
 		return
 	}
 	h.found[kind] = append(h.found[kind], fmt.Sprintf(format, args...))

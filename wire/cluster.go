@@ -1,5 +1,7 @@
 package wire
 
+import "slices"
+
 // This file has the requests of operators and the replies. They identify topics by name and not by id, because people type and
 // read the names.
 
@@ -98,4 +100,12 @@ type ClusterHealth struct {
 	MayLose int
 	Reasons []string // at most ten sentences: first why the cluster is not healthy or why MayLose is 0, and after that the warnings
 	Advice  string   // what to do about the first reason; "" if that is clear, or if the answering broker has an older version
+	// Warnings lists what an operator should look at, although it changes neither Healthy nor MayLose. Reasons ends with
+	// the same sentences as far as it has room, because older clients show only Reasons.
+	Warnings []string
+}
+
+// Problems returns the reasons without the warnings.
+func (m *ClusterHealth) Problems() []string {
+	return slices.DeleteFunc(slices.Clone(m.Reasons), func(r string) bool { return slices.Contains(m.Warnings, r) })
 }

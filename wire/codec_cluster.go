@@ -102,4 +102,7 @@ func (m *ClusterHealth) fields(c *codec) {
 	if c.more() { // older versions do not send this field
 		text(c, &m.Advice)
 	}
+	if c.more() {
+		c.strings(&m.Warnings)
+	}
 }

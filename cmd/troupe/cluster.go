@@ -42,6 +42,7 @@ type healthJSON struct {
 	UnderReplicated   int      `json:"under_replicated"`
 	MayLose           int      `json:"may_lose"` // number of broker failures that the cluster survives, whichever brokers fail
 	Reasons           []string `json:"reasons"`  // sentences for people, most important first
+	Warnings          []string `json:"warnings"` // findings that change neither healthy nor may_lose
 }
 
 func newCluster(std streams) *cobra.Command {
@@ -150,8 +151,8 @@ func newClusterHealth(std streams, bootstrap *string) *cobra.Command {
 		Long: `Health shows whether every partition has a leader and all its replicas in sync, and how many broker failures the
 cluster survives without an interruption, whichever brokers fail. The exit code is 0 if the cluster is healthy
 and 1 if not. With --wait, health waits until the cluster is healthy and survives the failure of any one broker,
-and then exits with 0. Health also warns of ports that any program in the network can use without authentication.
-Such a cluster is still healthy.`,
+and then exits with 0. Health also lists warnings, for example of ports that any program in the network can use
+without authentication. Warnings change neither the exit code nor what --wait waits for.`,
 		Example: "  troupe cluster health\n  troupe cluster health --wait --timeout 2m\n  troupe cluster health --json",
 		Args:    exactly(),
 	}
@@ -173,7 +174,10 @@ Such a cluster is still healthy.`,
 			return explain(err, "")
 		}
 		if asJSON {
-			err = writeJSON(cmd.OutOrStdout(), healthJSON{health.Healthy, health.Offline, health.UnderReplicated, health.MayLose, append([]string{}, health.Reasons...)})
+			err = writeJSON(cmd.OutOrStdout(), healthJSON{
+				health.Healthy, health.Offline, health.UnderReplicated, health.MayLose,
+				append([]string{}, health.Reasons...), append([]string{}, health.Warnings...),
+			})
 		} else {
 			err = printHealth(cmd, &health)
 		}
@@ -241,8 +245,11 @@ func printHealth(cmd *cobra.Command, health *client.Health) error {
 	default:
 		fmt.Fprintf(&out, "not healthy: %s offline, %d under-replicated\n", plural(int64(health.Offline), "partition"), health.UnderReplicated)
 	}
-	for _, reason := range health.Reasons {
+	for _, reason := range health.Problems() {
 		fmt.Fprintf(&out, "  %s\n", reason)
+	}
+	for _, warning := range health.Warnings {
+		fmt.Fprintf(&out, "  warning: %s\n", warning)
 	}
 	_, err := fmt.Fprint(cmd.OutOrStdout(), out.String())
 	return err

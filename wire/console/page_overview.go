@@ -33,7 +33,8 @@ type healthNote struct {
 	Reason   string // "" if there is none
 	Advice   string
 	More     []string // further reasons
-	Alert    *alert   // problem that does not make the cluster unhealthy yet, or nil
+	Warnings []string
+	Alert    *alert // problem that does not make the cluster unhealthy yet, or nil
 }
 
 // The type alert is a problem that an operator should look at, with the address of a page that has more about the problem.
@@ -85,9 +86,10 @@ func noteHealth(h *wire.ClusterHealth) healthNote {
 	default:
 		n.Sentence = "The cluster is healthy, and survives the failure of any " + grouped(int64(h.MayLose)) + " brokers."
 	}
-	if len(h.Reasons) > 0 {
-		n.Reason, n.More, n.Advice = sentence(h.Reasons[0]), h.Reasons[1:], sentence(h.Advice)
+	if problems := h.Problems(); len(problems) > 0 {
+		n.Reason, n.More = sentence(problems[0]), problems[1:]
 	}
+	n.Advice, n.Warnings = sentence(h.Advice), h.Warnings
 	return n
 }
 

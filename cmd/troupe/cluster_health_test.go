@@ -1,0 +1,23 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/troupe-mq/troupe/wire/client"
+)
+
+func TestHealthPrintsEachWarningOnce(t *testing.T) {
+	var (
+		out strings.Builder
+		cmd cobra.Command
+	)
+	cmd.SetOut(&out)
+	health := client.Health{Reasons: []string{"a disk is full", "a port is open"}, Warnings: []string{"a port is open"}}
+	want := "not healthy\n  a disk is full\n  warning: a port is open\n"
+	if err := printHealth(&cmd, &health); err != nil || out.String() != want {
+		t.Errorf("printHealth wrote %q, %v; want %q", out.String(), err, want)
+	}
+}
