@@ -123,22 +123,43 @@ func readEpochs(fsys FS, dir string) (epochs []EpochStart, verified bool, err er
 // epochReader adds the leader epochs of successive batches to the list of epochs, and ignores damaged ones. Epochs never
 // fall. So if a batch has a lower epoch than the previous batch, one of the two is damaged. The previous batch counts as
 // damaged if it is the only batch so far with a higher epoch than the present one. Otherwise the present batch counts as damaged.
+//
+// An implausibly high epoch counts only if the next batch confirms it with an epoch that is not lower.
 type epochReader struct {
 	log     *Log
-	single  bool // the last epoch has only one batch
-	damaged bool // a batch had a damaged epoch
+	single  bool           // the last epoch has only one batch
+	damaged bool           // a batch may have had a damaged epoch
+	doubted *record.Header // previous batch, if its epoch was implausibly high
 }
 
-// maxEpochStep is the largest plausible difference between the epochs of two successive batches. Each election raises the
+// maxEpochStep is the largest plausible number of elections between two successive batches. Each election raises the
 // epoch by one.
 const maxEpochStep = 1 << 16
 
+// plausible reports whether elections and recoveries of the cluster can explain a step between two epochs.
+func (r *epochReader) plausible(step wire.LeaderEpoch) bool {
+	if step <= maxEpochStep {
+		return true
+	}
+	needed := (uint64(step) - maxEpochStep + wire.RecoveredEpochs - 1) / wire.RecoveredEpochs
+	return needed <= r.log.dir.Identity().RecoveryEpoch
+}
+
 func (r *epochReader) read(h *record.Header) {
 	l := r.log
+	if r.doubted != nil && h.LeaderEpoch >= r.doubted.LeaderEpoch {
+		l.addEpoch(r.doubted)
+		r.single = true
+	}
+	r.doubted = nil
 	last, n := l.lastEpoch(), len(l.epochs)-1
 	switch {
-	case h.LeaderEpoch < 0 || last != wire.NoEpoch && h.LeaderEpoch-last > maxEpochStep:
+	case h.LeaderEpoch < 0:
 		r.damaged = true
+		return
+	case last != wire.NoEpoch && !r.plausible(h.LeaderEpoch-last):
+		doubted := *h
+		r.doubted, r.damaged = &doubted, true
 		return
 	case h.LeaderEpoch < last:
 		r.damaged = true

@@ -102,3 +102,7 @@ const (
 	AcksLeader Acks = 1  // the leader only
 	AcksAll    Acks = -1 // all in-sync replicas: the batch is below the high watermark, and fsynced if the topic has durability=fsync
 )
+
+// RecoveredEpochs is the step by which a recovery of the cluster raises every leader epoch. The lost voters may have
+// used epochs that the recovered metadata does not show.
+const RecoveredEpochs = 1 << 20

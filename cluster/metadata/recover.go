@@ -16,8 +16,8 @@ type Recover struct {
 // A recovery skips this many epochs and ids, since the lost voters may have used some that the remaining log does not
 // show.
 const (
-	recoveredEpochs      = 1 << 20       // leader epochs
-	recoveredProducerIDs = 1_000_000_000 // producer ids
+	recoveredEpochs      = wire.RecoveredEpochs // leader epochs
+	recoveredProducerIDs = 1_000_000_000        // producer ids
 )
 
 // Decide implements Command.
