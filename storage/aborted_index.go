@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"math"
 	"slices"
 	"sort"
@@ -59,6 +60,8 @@ type abortedIndex struct {
 	saved   int                  // number of valid entries in the file
 	tail    []AbortedTransaction // later entries, which are not in the file yet
 	stale   bool                 // the file is missing, or may have invalid entries
+	sum     uint32               // CRC-32C of the valid entries in the file
+	covers  wire.Offset          // end of the part of the segment that the checksum file describes, exclusive
 }
 
 // truncated() returns the index without the transactions whose markers lie at or above an offset.
@@ -105,21 +108,19 @@ func (l *Log) loadAborted(s *segment) (*abortedIndex, error) {
 	}
 	l.mu.Lock()
 	x := l.abortedIndexOf(s)
-	below := x.below
+	below := min(x.below, l.endOf(s)) // after a truncation, the file may still have entries with markers beyond this segment
 	l.mu.Unlock()
-	if after := l.segmentAfter(s); after != nil {
-		below = min(below, after.base) // after a truncation, the file may still have entries with markers beyond this segment
-	}
-	n, whole, err := 0, false, error(nil)
-	if below > s.base {
-		n, whole, err = l.checkAborted(s, below)
+	var file abortedIndex
+	var err error
+	if file.stale = below <= s.base; !file.stale {
+		file, err = l.checkAborted(s, below)
 	}
 	if err != nil {
 		return x, l.rebuildAborted(s, x)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	x.saved, x.checked, x.stale = n, true, x.stale || !whole
+	x.saved, x.sum, x.checked, x.stale = file.saved, file.sum, true, x.stale || file.stale
 	return x, nil
 }
 
@@ -137,33 +138,46 @@ func (l *Log) loadedAborted(s *segment) *abortedIndex {
 	}
 }
 
-// checkAborted counts the entries in a segment's index file whose markers are below an offset. The result "whole" is true if the
-// file has no other entries. checkAborted also compares the last counted entry with the marker in the log.
-func (l *Log) checkAborted(s *segment, below wire.Offset) (n int, whole bool, err error) {
+// endOf returns the offset where a segment ends. The caller holds the mutex.
+func (l *Log) endOf(s *segment) wire.Offset {
+	if i := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].base > s.base }); i < len(l.segments) {
+		return l.segments[i].base
+	}
+	return l.EndOffset()
+}
+
+// checkAborted counts the entries in a segment's index file whose markers are below an offset. The result is stale if the
+// file has other entries. The checksum of the file must be valid, and describe the segment up to the offset. checkAborted also
+// compares the last counted entry with the marker in the log.
+func (l *Log) checkAborted(s *segment, below wire.Offset) (file abortedIndex, err error) {
 	var last AbortedTransaction
 	err = l.checkFile(l.file(s.base, abortedSuffix), func(f File, size int64) (ok bool, err error) {
-		ok, whole = size%abortedEntryBytes == 0, true
-		if !ok {
+		if ok = size%abortedEntryBytes == 0; !ok {
 			return false, nil
 		}
 		err = eachEntry(f, size, abortedEntryBytes, func(b []byte) bool {
 			a, valid := parseAborted(b)
 			if valid && a.Marker >= below {
-				whole = false
+				file.stale = true
 				return false
 			}
-			if ok = valid && a.Marker >= s.base && (n == 0 || a.Marker > last.Marker); ok {
+			if ok = valid && a.Marker >= s.base && (file.saved == 0 || a.Marker > last.Marker); ok {
 				last = a
-				n++
+				file.saved++
 			}
 			return ok
 		})
-		return ok, err
+		if err != nil || !ok {
+			return ok, err
+		}
+		var described int64
+		described, file.sum, err = l.checkIndexSum(s, txnSumSuffix, f, int64(file.saved)*abortedEntryBytes, size)
+		return described >= int64(below), err
 	})
-	if err != nil || n == 0 {
-		return n, whole, err
+	if err != nil || file.saved == 0 {
+		return file, err
 	}
-	return n, whole, l.checkMarker(s, last)
+	return file, l.checkMarker(s, last)
 }
 
 // checkMarker returns an error if a segment does not have the marker of an index entry.
@@ -236,7 +250,7 @@ func (l *Log) saveTransactions() error {
 	l.mu.RLock()
 	var unsaved []*segment
 	for _, s := range l.segments {
-		if s.aborted != nil && (s.aborted.stale || len(s.aborted.tail) > 0) {
+		if s.aborted != nil && l.isUnsaved(s) {
 			unsaved = append(unsaved, s)
 		}
 	}
@@ -247,6 +261,15 @@ func (l *Log) saveTransactions() error {
 		}
 	}
 	return nil
+}
+
+// isUnsaved returns whether the files of a segment's index of aborted transactions must be written. The caller holds the mutex.
+func (l *Log) isUnsaved(s *segment) bool {
+	x := s.aborted
+	if !x.checked && x.below == math.MaxInt64 && len(x.tail) == 0 && l.transactionsFrom.Load() != unknownTransactions {
+		return false // an earlier process has completed the file; the first reader checks it
+	}
+	return x.stale || len(x.tail) > 0 || x.covers < l.endOf(s)
 }
 
 // errUnsaved means that an index could not be saved because the log cannot be read, or has just changed.
@@ -264,16 +287,22 @@ func (l *Log) saveAborted(s *segment) error {
 	}
 	l.mu.RLock()
 	saved, tail, replaced := x.saved, x.tail, s.aborted != x
+	sum, stale, end := x.sum, x.stale, l.endOf(s)
 	l.mu.RUnlock()
 	if replaced {
 		return errUnsaved
 	}
-	name := l.file(s.base, abortedSuffix)
-	if saved == 0 {
-		err = writeFileAtomically(l.dir.fsys, name, encodeAborted(tail), durably)
+	name, entries := l.file(s.base, abortedSuffix), encodeAborted(tail)
+	switch {
+	case !stale && len(tail) == 0: // the segment has grown without an abort, so only the checksum file changes
+	case saved == 0:
+		err = writeFileAtomically(l.dir.fsys, name, entries, durably)
 		l.dir.files.evict(&s.txnindex) // the cache may have the old file
-	} else {
-		err = l.writeEntries(name, int64(saved)*abortedEntryBytes, encodeAborted(tail))
+	default:
+		err = l.writeEntries(name, int64(saved)*abortedEntryBytes, entries)
+	}
+	if sum = crc32.Update(sum, castagnoli, entries); err == nil {
+		err = l.saveIndexSum(s, txnSumSuffix, sum, int64(end))
 	}
 	if err != nil {
 		return err
@@ -281,6 +310,6 @@ func (l *Log) saveAborted(s *segment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	x.saved, x.tail = saved+len(tail), slices.Clone(x.tail[len(tail):])
-	x.below, x.stale = math.MaxInt64, false
+	x.below, x.stale, x.sum, x.covers = math.MaxInt64, false, sum, end
 	return nil
 }

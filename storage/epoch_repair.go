@@ -180,8 +180,13 @@ func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) erro
 	}
 	l.trimEpochs(l.StartOffset())
 	switch {
-	case durable <= l.segments[0].base || err == nil && verified:
+	case durable <= l.segments[0].base:
 		return nil
+	case err == nil && verified:
+		if !l.epochsAreStale(durable) {
+			return nil
+		}
+		err = errStaleEpochs
 	case err == nil && l.epochsMatch():
 		return l.saveEpochSum(encodeEpochs(l.epochs))
 	case err == nil:
@@ -193,7 +198,7 @@ func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) erro
 	if !none || durable > l.StartOffset() {
 		l.dir.log.Warn("leader epochs are unreadable and will be rebuilt", "topic", l.ref.Topic, "partition", l.ref.Partition, "err", err)
 	}
-	return l.rebuildEpochs(durable)
+	return l.replaceEpochs(durable)
 }
 
 // epochsMatch compares the first and the last batch of each epoch with the list.
@@ -211,7 +216,7 @@ func (l *Log) epochsMatch() bool {
 		if err != nil || first.LeaderEpoch != e.LeaderEpoch || i > 0 && first.BaseOffset != e.StartOffset {
 			return false
 		}
-		if last, err := l.epochBelow(end); err != nil || last != e.LeaderEpoch {
+		if _, last, err := l.lastBatchBelow(end); err != nil || last != e.LeaderEpoch {
 			return false
 		}
 	}
@@ -238,24 +243,11 @@ func (l *Log) firstFrom(offset wire.Offset) (record.Header, error) {
 	return record.Header{}, io.EOF
 }
 
-// epochBelow returns the leader epoch of the last batch that lies completely below an offset, or wire.NoEpoch.
-func (l *Log) epochBelow(offset wire.Offset) (wire.LeaderEpoch, error) {
-	for _, s := range slices.Backward(l.segments[:l.segmentIndex(offset)+1]) {
-		if s.size == 0 || s.base >= offset {
-			continue
-		}
-		if position, _, epoch, err := l.endBelow(s, offset); err != nil || position > 0 {
-			return epoch, err
-		}
-	}
-	return wire.NoEpoch, nil
-}
-
 // rebuildEpochs makes a new list of epochs from the headers of all batches. The old list may be wrong, so it is used only to
 // find damaged epochs below the recovery point. The epoch of such a batch counts as damaged if two conditions hold: the old
 // list does not have this epoch at all, and at the batch's offset it has the epoch of the previous batch.
-func (l *Log) rebuildEpochs(durable wire.Offset) error {
-	old := l.epochs
+// rebuildEpochs returns the number of these batches.
+func (l *Log) rebuildEpochs(old []EpochStart, durable wire.Offset) (overruled int, err error) {
 	l.epochs, l.epochsDirty = nil, true
 	r := epochReader{log: l}
 	for _, s := range l.segments[l.segmentIndex(max(l.StartOffset()-1, 0)):] {
@@ -264,7 +256,7 @@ func (l *Log) rebuildEpochs(durable wire.Offset) error {
 		}
 		f, err := l.openSegment(s)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		w := l.walk(f, s, s.size, scanWindow)
 		h, err := w.header()
@@ -273,6 +265,7 @@ func (l *Log) rebuildEpochs(durable wire.Offset) error {
 			if h.LeaderEpoch != last && last != wire.NoEpoch && h.LastOffset() < durable && epochAt(old, h.LastOffset()) == last &&
 				!slices.ContainsFunc(old, func(e EpochStart) bool { return e.LeaderEpoch == h.LeaderEpoch }) {
 				h.LeaderEpoch = last
+				overruled++
 			}
 			r.read(&h)
 			w.advance(&h)
@@ -280,10 +273,10 @@ func (l *Log) rebuildEpochs(durable wire.Offset) error {
 		w.close()
 		f.Release()
 		if !isDamage(err) {
-			return err
+			return 0, err
 		}
 		// The loop ended at the end of the segment, or at damage. Readers and the scrubber will find the damage.
 	}
 	l.trimEpochs(l.StartOffset())
-	return nil
+	return overruled, nil
 }

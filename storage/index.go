@@ -47,6 +47,8 @@ type indexes struct {
 	tail      []indexEntry
 	onDisk    int // number of tail entries that are in the file too, kept for readers of recent records
 	timesTail []timeEntry
+	timesSum  uint32     // CRC-32C of the first diskTimes entries of the .timeindex file
+	times     timesState // see index_sum.go
 
 	indexedTo  int64     // position in the .log file up to which the index files have all entries; see indexFlushBytes
 	sinceEntry int64     // bytes written since the beginning of the batch with the last entry

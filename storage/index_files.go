@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"hash/crc32"
 	"io"
 	"math"
 	"os"
@@ -59,7 +60,7 @@ func (l *Log) timeBelow(s *segment, timestamp int64) (timeEntry, error) {
 	if timestamp <= 0 {
 		return timeEntry{}, nil
 	}
-	if err := l.loadIndexes(s); err != nil {
+	if err := l.verifyTimes(s); err != nil {
 		return timeEntry{}, err
 	}
 	l.mu.RLock()
@@ -89,7 +90,7 @@ func (l *Log) timeBelow(s *segment, timestamp int64) (timeEntry, error) {
 
 // largestTimestamp returns the largest timestamp of a segment.
 func (l *Log) largestTimestamp(s *segment) (timeEntry, error) {
-	if err := l.loadIndexes(s); err != nil {
+	if err := l.verifyTimes(s); err != nil {
 		return timeEntry{}, err
 	}
 	l.mu.RLock()
@@ -132,7 +133,7 @@ func (l *Log) checkIndexFiles(s *segment) (indexes, error) {
 		return ok, err
 	})
 	if err == nil {
-		err = l.loadTimes(s, &x, math.MaxUint32)
+		err = l.loadTimes(s, &x, math.MaxUint32, s.size)
 	}
 	if err == nil && x.diskTimes == 0 && s.size > 0 {
 		err = errIndex // the file is probably wrong, since a segment without any timestamp is rare
@@ -142,12 +143,21 @@ func (l *Log) checkIndexFiles(s *segment) (indexes, error) {
 }
 
 // loadTimes loads the entries in a segment's .timeindex file whose offset is at most limit. Retention relies on the last
-// entry, so loadTimes compares this entry with its batch.
-func (l *Log) loadTimes(s *segment, x *indexes, limit uint32) error {
+// entry, so loadTimes compares this entry with its batch. The index counts as verified only if its checksum is valid, and
+// was written when the segment had at least segmentBytes.
+func (l *Log) loadTimes(s *segment, x *indexes, limit uint32, segmentBytes int64) error {
 	var newest timeEntry
 	err := l.checkFile(l.file(s.base, timesSuffix), func(f File, size int64) (ok bool, err error) {
 		x.diskTimes, newest, ok, err = checkTimes(f, size, limit)
-		return ok, err
+		if err != nil || !ok {
+			return ok, err
+		}
+		var described int64
+		described, x.timesSum, err = l.checkIndexSum(s, timesSumSuffix, f, int64(x.diskTimes)*timeEntryBytes, size)
+		if described < segmentBytes {
+			x.times = timesUnverified
+		}
+		return true, err
 	})
 	if err != nil || x.diskTimes == 0 {
 		return err
@@ -209,33 +219,50 @@ func (l *Log) repairIndexes(s *segment) error {
 // rebuild() builds the indexes of a segment in memory. The keeper, a background goroutine, then writes them to the index
 // files. Batches after the first damaged one get no entries. The caller holds l.indexing.
 func (l *Log) rebuild(s *segment) error {
+	x, size, err := l.buildIndexes(s)
+	if !errors.Is(err, io.EOF) && !errors.Is(err, errIndexIncomplete) {
+		return err
+	}
+	l.replaceIndexes(s, &x, size)
+	return nil
+}
+
+// errIndexIncomplete means that a damaged batch has ended the building of an index.
+var errIndexIncomplete = errors.New("the batches after a damaged one have no index entries")
+
+// buildIndexes returns the indexes of the first size bytes of a segment. The error is io.EOF if all batches were read.
+func (l *Log) buildIndexes(s *segment) (x indexes, size int64, err error) {
 	l.mu.RLock()
-	size, sealed := s.size, s != l.active()
+	size = s.size
 	l.mu.RUnlock()
-	x := newIndexes()
-	if size > 0 {
-		f, err := l.openSegment(s)
-		if err != nil {
-			return err
-		}
-		err = l.indexWalk(&x, f, s, size)
-		f.Release()
-		if isReadError(err) {
-			return err
-		}
+	x = newIndexes()
+	if size == 0 {
+		return x, 0, io.EOF
 	}
-	if sealed {
-		x.addTime()
+	f, err := l.openSegment(s)
+	if err != nil {
+		return x, size, err
 	}
+	defer f.Release()
+	if err = l.indexWalk(&x, f, s, size); !isReadError(err) && !errors.Is(err, io.EOF) {
+		x.times, err = timesUnverifiable, errIndexIncomplete
+	}
+	return x, size, err
+}
+
+// replaceIndexes gives a segment the result of buildIndexes. The caller holds l.indexing.
+func (l *Log) replaceIndexes(s *segment, x *indexes, size int64) {
 	l.dir.log.Info("index rebuilt", "topic", l.ref.Topic, "partition", l.ref.Partition, "offset", s.base)
 	l.dir.files.evict(&s.index)
 	l.dir.files.evict(&s.times)
 	l.mu.Lock()
 	x.mergeAppended(&s.indexes, size)
-	s.indexes = x
+	if s != l.active() {
+		x.addTime()
+	}
+	s.indexes = *x
 	l.mu.Unlock()
 	l.dir.keeper.reindex(l, s)
-	return nil
 }
 
 // mergeAppended adds the entries of the batches that were appended while the index was rebuilt. The argument "size" is the size
@@ -250,7 +277,7 @@ func (x *indexes) mergeAppended(old *indexes, size int64) {
 		}
 	}
 	for _, e := range old.timesTail {
-		if e.timestamp > x.lastTime {
+		if e.timestamp > x.lastTime && e.timestamp >= x.largest.timestamp {
 			x.timesTail = append(x.timesTail, e)
 			x.lastTime = e.timestamp
 		}
@@ -289,7 +316,12 @@ func (l *Log) writeIndexes(s *segment) error {
 	tail, times := slices.Clone(x.tail[x.onDisk:]), slices.Clone(x.timesTail)
 	size, sealed := s.size, s != l.active()
 	l.mu.RUnlock()
-	err := l.writeEntries(l.file(s.base, timesSuffix), int64(x.diskTimes)*timeEntryBytes, encodeTimes(times))
+	encoded := encodeTimes(times)
+	timesSum := crc32.Update(x.timesSum, castagnoli, encoded)
+	err := l.writeEntries(l.file(s.base, timesSuffix), int64(x.diskTimes)*timeEntryBytes, encoded)
+	if err == nil && x.times == timesVerified {
+		err = l.saveIndexSum(s, timesSumSuffix, timesSum, x.describedBytes(size))
+	}
 	if err == nil {
 		err = l.writeEntries(l.file(s.base, indexSuffix), int64(x.diskIndex)*indexEntryBytes, encodeIndex(tail))
 	}
@@ -299,8 +331,17 @@ func (l *Log) writeIndexes(s *segment) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.indexes.written(len(tail), len(times), sealed)
-	s.indexes.indexedTo = size
+	s.indexes.indexedTo, s.indexes.timesSum = size, timesSum
 	return nil
+}
+
+// describedBytes returns how many bytes of a segment the time entries describe, if the segment has size bytes. The largest
+// timestamp of an active segment may have no entry yet. Then the last batch is not described.
+func (x *indexes) describedBytes(size int64) int64 {
+	if x.largest.timestamp > x.lastTime {
+		return size - 1
+	}
+	return size
 }
 
 func (l *Log) writeEntries(name string, at int64, entries []byte) error {

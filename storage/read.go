@@ -155,7 +155,7 @@ func (l *Log) lend(f *openFile, v view, offset wire.Offset, maxBytes int, atLeas
 	length := min(want, limit-position)
 	omitted := int64(0)
 	if length < limit-position && length > int64(h.Size()) {
-		if omitted, err = l.incomplete(v.s, position, position+length); err != nil {
+		if omitted, err = l.incomplete(f, v, position, position+length); err != nil {
 			return wire.Records{}, err
 		}
 		length -= omitted
@@ -170,10 +170,10 @@ func (l *Log) lend(f *openFile, v view, offset wire.Offset, maxBytes int, atLeas
 // range. A client could not use these bytes, and would fetch the whole batch again. The result is 0 if there are
 // too few such bytes to matter. The result may include small batches before the large one, because only some batches
 // have an index entry.
-func (l *Log) incomplete(s *segment, begin, end int64) (int64, error) {
-	entry, err := l.searchIndex(s, uint32(end), byPosition)
+func (l *Log) incomplete(f *openFile, v view, begin, end int64) (int64, error) {
+	entry, err := l.searchIndex(v.s, uint32(end), byPosition)
 	part := end - int64(entry.position)
-	if err != nil || int64(entry.position) <= begin || part <= int64(l.Config().IndexIntervalBytes) {
+	if err != nil || int64(entry.position) <= begin || part <= int64(l.Config().IndexIntervalBytes) || !l.entryMatches(f, v, entry) {
 		return 0, err
 	}
 	return part, nil
@@ -231,7 +231,7 @@ func (l *Log) positionBelow(f *openFile, v view, position, want int64) (int64, e
 	if err != nil {
 		return 0, err
 	}
-	if int64(entry.position) > position+want {
+	if int64(entry.position) > position+want && l.entryMatches(f, v, entry) {
 		return int64(entry.position), nil // upTo lies beyond the bytes that are wanted
 	}
 	// locate() finds the batch that holds the offset upTo, or the first batch after this offset.

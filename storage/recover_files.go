@@ -103,7 +103,7 @@ func (l *Log) loadIndexesBelow(s *segment, end wire.Offset) (x indexes, last ind
 		return ok, err
 	})
 	if err == nil && x.diskIndex > 0 {
-		err = l.loadTimes(s, &x, last.offset)
+		err = l.loadTimes(s, &x, last.offset, int64(last.position)+1)
 	}
 	if err != nil || x.diskIndex == 0 {
 		if err != nil && !isMissing(err) {

@@ -110,29 +110,44 @@ func (l *Log) RetentionDue(now time.Time, highWatermark wire.Offset) bool {
 	if l.closed.Load() || l.truncating.Load() {
 		return false
 	}
-	_, _, due, err := l.exceedsRetention(0, l.Size(), now, highWatermark)
-	return due && err == nil
+	n, _ := l.countDue(now, highWatermark)
+	return n > 0
 }
 
-// exceedsRetention returns the i-th segment and its size, and whether the topic's retention requires its removal. logSize is
+// countDue returns how many of the oldest segments exceed the topic's retention. It verifies their time indexes, which may
+// take long. So RetentionDue counts them all, and the appender need not wait in ApplyRetention.
+func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err error) {
+	for size := l.Size(); ; n++ {
+		segmentSize, due, err := l.exceedsRetention(n, size, now, highWatermark)
+		if err != nil || !due {
+			return n, err
+		}
+		size -= segmentSize
+	}
+}
+
+// exceedsRetention returns the size of the i-th segment, and whether the topic's retention requires its removal. logSize is
 // the size of the log without the older segments.
-func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermark wire.Offset) (s *segment, size int64, due bool, err error) {
+func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermark wire.Offset) (size int64, due bool, err error) {
 	s, size, next, ok := l.segmentAt(i)
 	cfg := l.config.Load()
 	switch {
 	case !ok || size == 0 || next > highWatermark || !cfg.Delete:
-		return s, size, false, nil
+		return size, false, nil
 	case cfg.RetentionBytes >= 0 && logSize-size >= cfg.RetentionBytes:
-		return s, size, true, nil
+		return size, true, nil
 	}
 	due, err = l.expired(s, cfg, now)
-	return s, size, due, err
+	return size, due, err
 }
 
 // expired() returns whether all records of a segment are older than retention.ms.
 func (l *Log) expired(s *segment, cfg *LogConfig, now time.Time) (bool, error) {
 	if cfg.RetentionAge < 0 {
 		return false, nil
+	}
+	if older, err := l.mayBeOlder(s, now.UnixMilli()-cfg.RetentionAge.Milliseconds()); !older {
+		return false, err
 	}
 	largest, err := l.largestTimestamp(s)
 	if err != nil {
@@ -157,16 +172,9 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	}
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
-	size, n := l.Size(), 0
-	for ; ; n++ {
-		s, segmentSize, due, err := l.exceedsRetention(n, size, now, highWatermark)
-		if err != nil {
-			return l.StartOffset(), 0, l.clientReadError(s.base, err)
-		}
-		if !due {
-			break
-		}
-		size -= segmentSize
+	n, err := l.countDue(now, highWatermark)
+	if err != nil {
+		return l.StartOffset(), 0, l.clientReadError(l.StartOffset(), err)
 	}
 	if n == 0 {
 		return l.StartOffset(), 0, nil

@@ -155,7 +155,9 @@ func (l *Log) scrub(i int, goOn func(cost int64) bool) bool {
 			if errors.Is(err, io.EOF) && w.next < next {
 				err = errEnds
 			}
-			if !errors.Is(err, io.EOF) && isDamage(err) {
+			if errors.Is(err, io.EOF) {
+				_ = l.verifyTimes(s) // while the file is in the page cache; after an error, a search by time tries again
+			} else if isDamage(err) {
 				_ = l.corruption(s, w.pos, w.next, err) // logs and counts the damage
 			}
 			return true

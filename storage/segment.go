@@ -21,13 +21,15 @@ const (
 	deletedSuffix  = ".deleted"
 	appendedSuffix = ".appended"
 	abortedSuffix  = ".txnindex"
+	timesSumSuffix = ".timesum" // checksum of the .timeindex file
+	txnSumSuffix   = ".txnsum"  // checksum of the .txnindex file
 	cleanedSuffix  = ".cleaned" // unfinished output of compaction
 	swapSuffix     = ".swap"    // finished output of compaction that is replacing older segments
 )
 
 // cacheSuffixes are the suffixes of the files that a segment has besides its .log file. The log can be opened without
 // them.
-var cacheSuffixes = []string{indexSuffix, timesSuffix, appendedSuffix, abortedSuffix}
+var cacheSuffixes = []string{indexSuffix, timesSuffix, appendedSuffix, abortedSuffix, timesSumSuffix, txnSumSuffix}
 
 // segmentSuffixes are the suffixes of all files that a segment can have.
 var segmentSuffixes = append([]string{logSuffix}, cacheSuffixes...)
