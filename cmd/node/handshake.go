@@ -23,10 +23,17 @@ func (m *mux) begin(socket net.Conn) (c net.Conn, first [4]byte, user wire.Princ
 	if m.certificates != nil || m.listener.SASL != nil {
 		deadline = deadlineAfter(m.begunTimeout, deadline)
 	}
-	if first, err = peek(socket, m.silentTimeout, m.begunTimeout, deadline); err != nil {
+	tcp, isTCP := socket.(*net.TCPConn)
+	if isTCP {
+		first, err = peek(tcp, m.silentTimeout, m.begunTimeout, deadline)
+	} else { // see Options.Listen
+		first, err = readPreface(socket, m.begunTimeout)
+		socket = wire.Unread(socket, first[:])
+	}
+	if err != nil {
 		return socket, first, "", err
 	}
-	if from := socket.RemoteAddr(); m.offenders.has(from, time.Now()) && !staysFor(socket.(*net.TCPConn), m.violationPause) { //nolint:forbidigo // violations expire in real time
+	if isTCP && m.offenders.has(tcp.RemoteAddr(), time.Now()) && !staysFor(tcp, m.violationPause) { //nolint:forbidigo // violations expire in real time
 		return socket, first, "", net.ErrClosed
 	}
 	if m.replace != nil {

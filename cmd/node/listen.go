@@ -22,7 +22,7 @@ func (n *Node) listen(ctx context.Context) error {
 		if p.logins, err = n.openLogins(&l); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		if p.socket, err = listenAt(ctx, KeyListen, l.Address); err != nil {
+		if p.socket, err = n.listenForClients(ctx, l.Address); err != nil {
 			return err
 		}
 		n.clients = append(n.clients, p)
@@ -52,6 +52,13 @@ func (n *Node) listen(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+func (n *Node) listenForClients(ctx context.Context, address string) (net.Listener, error) {
+	if n.opts.Listen != nil {
+		return n.opts.Listen(address)
+	}
+	return listenAt(ctx, KeyListen, address)
 }
 
 // orAnyPort listens at an address. If its port is in use and anyPort is set, it takes a free port instead. So several

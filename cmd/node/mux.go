@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -97,11 +96,7 @@ func (m *mux) route(socket net.Conn) {
 
 // peek() returns the first four bytes of a connection without removing them. If the deadline is not zero, it replaces both time
 // limits.
-func peek(c net.Conn, silent, begun time.Duration, deadline time.Time) (first [4]byte, err error) {
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
-		return first, fmt.Errorf("cannot peek at a %T", c)
-	}
+func peek(tcp *net.TCPConn, silent, begun time.Duration, deadline time.Time) (first [4]byte, err error) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return first, err

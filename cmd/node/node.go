@@ -78,6 +78,9 @@ type Options struct {
 	ClusterPackets net.PacketConn
 	Controllers    net.Listener // the bound controller listener, if it is not the cluster port
 
+	// Listen binds a port for clients. Tests in virtual time use it for a network in memory. Default: TCP.
+	Listen func(address string) (net.Listener, error)
+
 	// Dialer opens the connections to other brokers. ClientConn replaces the connection of a client after its first bytes have arrived.
 	// The package "embedded" uses both to simulate faults. Defaults: TCP, and no replacement.
 	Dialer     peer.Dialer

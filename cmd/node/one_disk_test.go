@@ -1,0 +1,309 @@
+package node_test
+
+import (
+	"bytes"
+	"flag"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+var thorough = flag.Bool("thorough", false, "damage every kind of file in every way, not only some of them")
+
+// fileKind is a kind of file or directory in a data directory.
+type fileKind struct {
+	name    string
+	pattern string // for path.Match; a directory ends with a slash
+	pick    func(sorted []string) string
+}
+
+func oldest(sorted []string) string { return sorted[0] }
+func middle(sorted []string) string { return sorted[len(sorted)/2] }
+func newest(sorted []string) string { return sorted[len(sorted)-1] }
+
+// fileKinds has everything that a healthy broker keeps in its data directory. The files of the topic "orders" stand for
+// those of all partitions.
+var fileKinds = slices.Concat(
+	[]fileKind{
+		{"data-directory", "", oldest},
+		{"metadata-directory", "__cluster_metadata/", oldest},
+		{"partition-directory", "orders-0/", oldest},
+		{"compacted-directory", "prices-0/", oldest},
+		{"offsets-directory", "__consumer_offsets-0/", oldest},
+		{"transactions-directory", "__transaction_state-0/", oldest},
+		{"oldest-compacted.log", "prices-0/*.log", oldest},
+		{"offsets.log", "__consumer_offsets-0/*.log", newest},
+		{"transactions.log", "__transaction_state-0/*.log", newest},
+		{"oldest.wal", "__cluster_metadata/*.wal", oldest},
+		{"newest.wal", "__cluster_metadata/*.wal", newest},
+		{"oldest-metadata.snapshot", "__cluster_metadata/*.snapshot", oldest},
+		{"newest-metadata.snapshot", "__cluster_metadata/*.snapshot", newest},
+	},
+	singleFiles("",
+		".lock", ".probe", "meta.json", "peers.json", "directories.json", "boot-checkpoint", "recovery-point-offset-checkpoint",
+		"log-start-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
+	),
+	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
+	segmentFiles(".log", ".index", ".timeindex", ".appended", ".txnindex", ".timesum", ".txnsum", ".snapshot"),
+)
+
+func singleFiles(dir string, names ...string) (kinds []fileKind) {
+	for _, name := range names {
+		kinds = append(kinds, fileKind{name, dir + name, oldest})
+	}
+	return kinds
+}
+
+func segmentFiles(suffixes ...string) (kinds []fileKind) {
+	for _, s := range suffixes {
+		pattern := "orders-0/*" + s
+		kinds = append(kinds, fileKind{"oldest" + s, pattern, oldest}, fileKind{"middle" + s, pattern, middle}, fileKind{"newest" + s, pattern, newest})
+	}
+	return kinds
+}
+
+func (k fileKind) matches(name string) bool {
+	matches, _ := path.Match(k.pattern, name) // the patterns are valid
+	return matches
+}
+
+// find returns the path of the file of this kind.
+func (k fileKind) find(t *testing.T, files diskCopy) string {
+	t.Helper()
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool { return !k.matches(name) })
+	if len(names) == 0 {
+		t.Fatalf("the data directory has no %s, want one of each kind in fileKinds", k.pattern)
+	}
+	return k.pick(names)
+}
+
+// diskHistory has the states of one broker's data directory.
+type diskHistory struct {
+	stopped diskCopy   // before the broker's last process started
+	running []diskCopy // while that process ran, oldest first
+	last    diskCopy   // after that process has stopped
+}
+
+// fileDamage changes a file, or a directory with all its files, in a copy of h.last.
+type fileDamage struct {
+	name  string
+	apply func(files diskCopy, name string, h diskHistory)
+}
+
+var fileDamages = []fileDamage{
+	{"deleted", func(files diskCopy, name string, _ diskHistory) { files.remove(name) }},
+	{"emptied", func(files diskCopy, name string, _ diskHistory) {
+		files.remove(name)
+		files[name] = nil
+	}},
+	{"halved", eachFile(func(b []byte) []byte { return b[:len(b)/2] })},
+	{"flipped-in-middle", eachFile(func(b []byte) []byte { return flipBit(b, len(b)/2) })},
+	{"flipped-at-end", eachFile(func(b []byte) []byte { return flipBit(b, len(b)-2) })}, // in a checkpoint, the last offset grows
+	{"older-stopped", func(files diskCopy, name string, h diskHistory) { files.revert(name, h.stopped) }},
+	{"older-running", func(files diskCopy, name string, h diskHistory) { files.revert(name, h.running...) }},
+}
+
+func eachFile(change func([]byte) []byte) func(diskCopy, string, diskHistory) {
+	return func(files diskCopy, name string, _ diskHistory) {
+		for name, content := range files.below(name) {
+			if len(content) > 1 {
+				files[name] = change(content)
+			}
+		}
+	}
+}
+
+// flipBit returns a copy of b in which the lowest bit of b[at] that is 0 is 1. If there is none, the lowest bit is 0.
+func flipBit(b []byte, at int) []byte {
+	b = bytes.Clone(b)
+	b[at] ^= max(^b[at]&(b[at]+1), 1)
+	return b
+}
+
+// below returns a file, or a directory with everything in it.
+func (d diskCopy) below(name string) diskCopy {
+	found := maps.Clone(d)
+	maps.DeleteFunc(found, func(other string, _ []byte) bool {
+		return other != name && (!isDirectory(name) || !strings.HasPrefix(other, name))
+	})
+	return found
+}
+
+func (d diskCopy) remove(name string) {
+	for name := range d.below(name) {
+		delete(d, name)
+	}
+}
+
+// revert replaces a file or directory by its version in the first of the copies that has another version.
+func (d diskCopy) revert(name string, copies ...diskCopy) {
+	for _, c := range copies {
+		if older := c.below(name); len(older) > 0 && !older.equal(d.below(name)) {
+			d.remove(name)
+			maps.Copy(d, older)
+			return
+		}
+	}
+}
+
+func (d diskCopy) equal(other diskCopy) bool { return maps.EqualFunc(d, other, bytes.Equal) }
+
+// damaged returns h.last with a damage. The result is false if the damage changes nothing, as when an empty file is halved.
+func (h diskHistory) damaged(t *testing.T, kind fileKind, damage fileDamage) (diskCopy, bool) {
+	t.Helper()
+	files := maps.Clone(h.last)
+	damage.apply(files, kind.find(t, files), h)
+	return files, !files.equal(h.last)
+}
+
+// outage says which brokers are stopped while the disk of broker 1 is damaged. Broker 1 always starts first.
+type outage struct {
+	name string
+	all  bool
+	stop func(*virtualCluster)
+}
+
+var outages = []outage{
+	{"others-run", false, func(c *virtualCluster) { c.brokers[0].stop() }},
+	{"all-restart", true, (*virtualCluster).stopAtOnce}, // broker 1 stays the leader, and all replicas stay in sync
+	{"stopped-last", true, func(c *virtualCluster) { // broker 1 stays the leader, and the others leave the ISR
+		for _, b := range slices.Backward(c.brokers) {
+			b.stop()
+		}
+	}},
+}
+
+// usualRows are the rows that run without the flag -thorough.
+var usualRows = []string{
+	"oldest.log/deleted/others-run",
+	"partition-directory/deleted/stopped-last",
+	"data-directory/older-stopped/all-restart",
+	"data-directory/older-stopped/others-run",
+	"data-directory/older-running/stopped-last",
+	"data-directory/older-running/others-run",
+	"newest.wal/deleted/all-restart",
+	"middle.txnindex/emptied/others-run",
+	"middle.txnindex/halved/others-run",
+}
+
+// Each row damages one kind of file on the founder of a cluster of three brokers, which then leads if it may. Readers must get
+// exactly the committed records, and new records must get new offsets. The broker must heal by itself, or refuse to start
+// with an error that names the remedy. To run one row:
+//
+//	go test ./cmd/node -thorough -run 'OneDamagedDisk/oldest.log/deleted/others-run'
+func TestOneDamagedDiskNeverOverrulesIntactReplicas(t *testing.T) {
+	t.Parallel()
+	base := newShopFixture(t)
+	var sample diskHistory
+	base.run(t, func(s *shop) { sample = s.workUntil(outages[0]) })
+	if t.Failed() {
+		return
+	}
+	expectKnownKinds(t, sample.last)
+	expectKnownKinds(t, newestOf(sample.running))
+	unseen := slices.Clone(usualRows)
+	for _, kind := range fileKinds {
+		for _, damage := range fileDamages {
+			if _, changed := sample.damaged(t, kind, damage); !changed {
+				continue
+			}
+			for _, o := range outages {
+				row := path.Join(kind.name, damage.name, o.name)
+				unseen = slices.DeleteFunc(unseen, func(usual string) bool { return usual == row })
+				if *thorough || slices.Contains(usualRows, row) {
+					t.Run(row, func(t *testing.T) {
+						if slices.Contains(failingRows, row) && os.Getenv("TROUPE_TEST_FAILING") == "" {
+							t.Skip("known to fail; TROUPE_TEST_FAILING=1 runs it")
+						}
+						t.Parallel()
+						base.run(t, func(s *shop) { s.survive(kind, damage, o) })
+					})
+				}
+			}
+		}
+	}
+	if len(unseen) > 0 {
+		t.Errorf("the table lacks the rows %q of usualRows", unseen)
+	}
+}
+
+func newestOf(copies []diskCopy) diskCopy { return copies[len(copies)-1] }
+
+// expectKnownKinds fails if a data directory has a kind of file that fileKinds lacks.
+func expectKnownKinds(t *testing.T, files diskCopy) {
+	t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		standIn := name
+		if dir, file := path.Split(name); strings.HasSuffix(dir, "-0/") {
+			standIn = "orders-0/" + file
+		}
+		if !slices.ContainsFunc(fileKinds, func(k fileKind) bool { return k.matches(standIn) }) {
+			t.Errorf("the data directory has %s: add its kind to fileKinds", name)
+		}
+	}
+}
+
+// survive runs one row of the table.
+func (s *shop) survive(kind fileKind, damage fileDamage, o outage) {
+	victim, others := s.brokers[0], s.brokers[1:]
+	files, changed := s.workUntil(o).damaged(s.t, kind, damage)
+	if !changed {
+		s.t.Skip("the damage changes nothing in this run")
+	}
+	victim.restoreDisk(files)
+	s.log.reset()
+	victim.start(s.operator())
+	if o.all {
+		for _, b := range others {
+			time.Sleep(5 * time.Second) // long enough to elect a leader, if the running brokers believe that they may
+			b.openDelay = time.Second   // so that broker 1 is the first one that may lead
+			b.start(b.forgetJoin)
+		}
+	}
+	s.await("the brokers serve clients", s.allReady)
+	s.reconnect()
+	s.abortOpenTransaction()
+	s.expectCommitted("after the start")
+	s.write()
+
+	s.lead(1)
+	s.expectCommitted("when the damaged broker leads")
+
+	// Without broker 2, the cluster needs the vote and the replicas of broker 1.
+	others[0].stop()
+	s.reconnect()
+	s.createTopic("last", nil, 1, 3)
+	s.write()
+	s.expectCommitted("after broker 2 has stopped")
+	for _, b := range s.brokers {
+		if failures := b.copyDisk().below("failures/"); len(failures) > 0 {
+			s.t.Errorf("actors of broker %d have panicked: %q", b.id, slices.Sorted(maps.Keys(failures)))
+		}
+	}
+}
+
+// operator returns a function that does what the error of broker 1 tells an operator to do. It follows only one error.
+func (s *shop) operator() func(error) bool {
+	b, done := s.brokers[0], false
+	return func(err error) bool {
+		if done || err == nil || !strings.Contains(err.Error(), "empty director") || !strings.Contains(err.Error(), "--join") {
+			return false
+		}
+		done = true
+		b.wipe()
+		b.cfg.Join = []string{s.brokers[1].cfg.Cluster}
+		return true
+	}
+}
+
+// forgetJoin is what the operator does if the founder has lost everything, and has founded another cluster while this broker was
+// stopped. This broker then refuses its --join address.
+func (b *virtualBroker) forgetJoin(err error) bool {
+	refused := b.cfg.Join != nil && err != nil && strings.Contains(err.Error(), "correct --join")
+	b.cfg.Join = nil
+	return refused
+}
