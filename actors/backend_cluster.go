@@ -183,6 +183,9 @@ func (b *Broker) HandOver(ctx context.Context) error { return b.membership.HandO
 // Ready returns nil while this broker may serve clients: it is registered, not fenced, and has a lease.
 func (b *Broker) Ready() error { return b.membership.Ready() }
 
+// QuorumPeriod returns when this process first and last had a controller. Both times are zero if it never had one.
+func (b *Broker) QuorumPeriod() (first, last time.Time) { return b.membership.QuorumPeriod() }
+
 // MemberFailed reports to the controller that gossip has declared a broker dead. The broker may still be alive, so the
 // controller decides whether to fence it.
 func (b *Broker) MemberFailed(id wire.BrokerID, incarnation wire.Incarnation) {

@@ -133,7 +133,7 @@ func TestOperatorRecoversClusterWithTheMetadataOfOneVoter(t *testing.T) {
 			t.Errorf("metadata before the recovery = %+v, want voters 1 to 3 and one topic with 2 partitions", before)
 		}
 		cl.offline(2, func(dir *storage.Dir) (err error) {
-			after, err = controller.RecoverMetadata(cl.disks[2], []*storage.Dir{dir})
+			after, err = controller.RecoverMetadata(cl.disks[2], []*storage.Dir{dir}, controller.RecoveryTarget{})
 			return errors.Join(err, check(dir.Identity().RecoveryEpoch == 1, "recovery epoch in meta.json is not 1"))
 		})
 		if !slices.Equal(after.Voters, []wire.BrokerID{2}) || after.RecoveryEpoch != 1 || after.Term <= before.Term || after.Index <= before.Index {

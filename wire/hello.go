@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // The messages that brokers exchange on the cluster port before they have links. With a Hello, two brokers identify
 // themselves to each other. With a JoinCluster, a broker asks to join the cluster of the other broker. Each request is
 // one frame, and the answer is one frame of the same kind.
@@ -31,6 +33,21 @@ type Hello struct {
 	// founded another cluster. From this field, it learns its id in the former cluster (cmd/node/claims.go).
 	Known   BrokerID
 	Members []Member // in an answer: the known brokers of the cluster, including the sender
+
+	// The remaining fields decide which side stays if a cluster meets a recovery of itself (cluster/bootstrap). A time is zero if
+	// it is unknown. Older versions send none of these fields.
+	Clock       time.Time       // present time of the sender, so that the receiver can convert the other times to its own clock
+	RecoveredAt time.Time       // time of the recovery that began RecoveryEpoch
+	QuorumFrom  time.Time       // first time that a controller answered this process, or a broker that ran when this process started
+	QuorumUntil time.Time       // last time that a controller answered this process
+	Refused     RefusedRecovery // last recovery that the sender has refused to join
+}
+
+// RefusedRecovery is a recovery of a cluster that the brokers of the original cluster do not join, because they had a quorum at its time.
+type RefusedRecovery struct {
+	Epoch   uint64    // recovery epoch of the recovered cluster; 0 if no recovery was refused
+	At      time.Time // Hello.RecoveredAt of the recovered cluster, which tells two recoveries with the same epoch apart
+	Address string    // host:port of a broker of the recovered cluster
 }
 
 // Member is a broker of a cluster, with its address.
@@ -64,6 +81,16 @@ func (m *Hello) fields(c *codec) {
 	text(c, &m.Address)
 	number(c, &m.Known)
 	list(c, &m.Members)
+	if c.more() {
+		c.moment(&m.Clock, &m.RecoveredAt, &m.QuorumFrom, &m.QuorumUntil)
+		c.message(&m.Refused)
+	}
+}
+
+func (m *RefusedRecovery) fields(c *codec) {
+	unsigned(c, &m.Epoch)
+	c.moment(&m.At)
+	text(c, &m.Address)
 }
 
 func (m *JoinCluster) fields(c *codec) {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -187,7 +188,15 @@ func (m *membershipActor) onReply(ctx actor.Context, msg *wire.HeartbeatReply) {
 	if err == nil && msg.Fenced {
 		err = errFenced
 	}
-	m.granted.Store(&grant{until: m.lease.Until(), err: err})
+	next := &grant{until: m.lease.Until(), err: err}
+	if previous := m.granted.Load(); previous != nil {
+		next.first, next.last = previous.first, previous.last
+	}
+	if msg.Err == nil {
+		next.last = m.sys.Now()
+		next.first = cmp.Or(next.first, next.last)
+	}
+	m.granted.Store(next)
 	m.noteLease()
 	switch {
 	case errors.Is(msg.Err, wire.StaleBrokerEpoch):

@@ -30,6 +30,8 @@ type Membership struct {
 type grant struct {
 	until time.Time // end of the lease
 	err   error     // why the controller does not extend the lease, or nil
+
+	first, last time.Time // when a controller first and last accepted a heartbeat of this process; zero if never
 }
 
 // NewMembership returns the membership of a broker that has not sent a heartbeat yet.
@@ -137,4 +139,13 @@ func (m *Membership) LeaseEnd() time.Time {
 		return g.until
 	}
 	return time.Time{}
+}
+
+// QuorumPeriod returns when a controller first and last accepted a heartbeat of this process. A controller leads only
+// while most voters answer it. Both times are zero before the first such heartbeat.
+func (m *Membership) QuorumPeriod() (first, last time.Time) {
+	if g := m.granted.Load(); g != nil {
+		return g.first, g.last
+	}
+	return time.Time{}, time.Time{}
 }

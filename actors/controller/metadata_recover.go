@@ -33,6 +33,7 @@ type MetadataSurvey struct {
 	Voters        []wire.BrokerID // NoBroker for a voter whose broker was removed or has a new raft id
 	Learners      []wire.BrokerID // brokers that receive the log and can replace a voter
 	Brokers       []wire.Broker
+	Members       []wire.Member // registered addresses of the cluster ports
 	Topics        int
 	Partitions    int
 }
@@ -65,6 +66,13 @@ func RegisteredDirectories(fsys storage.FS, dir *storage.Dir) (ids []metadata.Di
 	return ids, errors.Join(err, log.wal.Close())
 }
 
+// RecoveryTarget is what a recovery makes of a cluster. With the zero value, the cluster keeps its id, and gets the next
+// recovery epoch.
+type RecoveryTarget struct {
+	MinEpoch  uint32 // lowest recovery epoch of the result
+	ClusterID string // if not "", the result is a separate cluster with this id, and has no addresses of brokers
+}
+
 // RecoverMetadata makes one broker the only voter of its cluster, after most voters were lost permanently. dirs are the
 // log directories of that broker; the first one has the metadata log. All entries in this log then count as committed.
 //
@@ -73,12 +81,12 @@ func RegisteredDirectories(fsys storage.FS, dir *storage.Dir) (ids []metadata.Di
 // returns and learns of the higher epoch, it sets its metadata log aside and joins the recovered cluster.
 //
 // If the process dies during the recovery, RecoverMetadata can be called again.
-func RecoverMetadata(fsys storage.FS, dirs []*storage.Dir) (MetadataSurvey, error) {
+func RecoverMetadata(fsys storage.FS, dirs []*storage.Dir, target RecoveryTarget) (MetadataSurvey, error) {
 	log, err := openOffline(fsys, dirs[0])
 	if err != nil {
 		return MetadataSurvey{}, err
 	}
-	return log.recover(dirs)
+	return log.recover(dirs, target)
 }
 
 // saveRecoveryEpoch writes the recovery epoch of the metadata image to the identity files of the directories.
@@ -154,6 +162,11 @@ func (l *offlineLog) survey() MetadataSurvey {
 		Brokers: l.image.Brokers(), Topics: l.image.TopicCount(), Partitions: l.image.PartitionCount(),
 	}
 	s.Voters, s.Learners = l.brokersOf(l.confState.GetVoters()), l.brokersOf(l.confState.GetLearners())
+	for _, b := range s.Brokers {
+		if r, _ := l.image.Registration(b.ID); r.ClusterAddress != "" {
+			s.Members = append(s.Members, wire.Member{Broker: b.ID, Address: r.ClusterAddress})
+		}
+	}
 	return s
 }
 
@@ -162,24 +175,30 @@ func (l *offlineLog) brokersOf(raftIDs []uint64) []wire.BrokerID {
 }
 
 // recover() makes this broker the only voter, closes the log, and saves the new recovery epoch in the log directories.
-func (l *offlineLog) recover(dirs []*storage.Dir) (MetadataSurvey, error) {
-	if err := errors.Join(l.replaceVoters(), l.wal.Close()); err != nil {
+func (l *offlineLog) recover(dirs []*storage.Dir, target RecoveryTarget) (MetadataSurvey, error) {
+	if err := errors.Join(l.replaceVoters(target), l.wal.Close()); err != nil {
 		return MetadataSurvey{}, fmt.Errorf("recover the metadata log: %w", err)
 	}
 	return l.survey(), saveRecoveryEpoch(dirs, l.image)
 }
 
 // replaceVoters replaces the log with a snapshot in a new term, in which this broker is the only voter.
-func (l *offlineLog) replaceVoters() error {
-	decision := metadata.Recover{RaftID: l.identity.RaftID}.Decide(l.image, metadata.Env{})
-	if refusal, refused := decision.Reply.(error); refused && refusal != nil {
-		return refusal
+func (l *offlineLog) replaceVoters(target RecoveryTarget) error {
+	for epoch := max(target.MinEpoch, l.image.RecoveryEpoch()+1); l.image.RecoveryEpoch() < epoch; l.index++ {
+		decision := metadata.Recover{RaftID: l.identity.RaftID}.Decide(l.image, metadata.Env{})
+		if refusal, refused := decision.Reply.(error); refused && refusal != nil {
+			return refusal
+		}
+		image, _, err := l.image.Apply(l.index+1, decision.Records)
+		if err != nil {
+			return err
+		}
+		l.image = image
 	}
-	image, _, err := l.image.Apply(l.index+1, decision.Records)
-	if err != nil {
-		return err
+	if target.ClusterID != "" {
+		l.image = l.image.AsNewCluster(target.ClusterID)
 	}
-	l.image, l.index, l.term, l.committed = image, l.index+1, l.latest+1, l.index+1
+	l.term, l.committed = l.latest+1, l.index
 	l.confState = &raftpb.ConfState{Voters: []uint64{l.identity.RaftID}}
 	hardState, snapshot, err := oneVoter(l.image, l.confState, l.index, l.term)
 	if err != nil {

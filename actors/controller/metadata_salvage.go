@@ -24,7 +24,7 @@ func SurveySalvage(fsys storage.FS, dir *storage.Dir, path string) (MetadataSurv
 // damaged metadata log. The caller must have renamed the damaged log, and passes its new path. RecoverSalvage creates
 // another log at the usual path, where there must be none yet. If the process dies during the recovery, the new log is
 // incomplete, and must be deleted before the next attempt.
-func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string) (MetadataSurvey, error) {
+func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string, target RecoveryTarget) (MetadataSurvey, error) {
 	log, err := salvage(fsys, dirs[0], path)
 	if err != nil {
 		return MetadataSurvey{}, err
@@ -33,7 +33,7 @@ func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string) (Metadata
 	if log.wal, _, err = storage.OpenWAL(fsys, inUse, storage.DefaultWALConfig()); err != nil {
 		return MetadataSurvey{}, err
 	}
-	return log.recover(dirs)
+	return log.recover(dirs, target)
 }
 
 // salvage() reads the readable part of a damaged log. If committed entries are lost, it lowers the commit index to the

@@ -30,6 +30,8 @@
 //   - If all brokers on the list lose their disks at the same time, they create a new cluster. No rule can detect that. A
 //     list of three or more brokers, given to every broker, makes this unlikely.
 //
+// The file copies.go has the rules that protect a running cluster from copies of its directories.
+//
 // The functions are pure: package node contacts the addresses, calls Decide, and performs the decision.
 package bootstrap
 
@@ -40,6 +42,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -59,9 +62,12 @@ type Answer struct {
 	Address string // as typed by the operator
 	// Own is true if the address seems to belong to this process: it is the advertised address, or an address of this
 	// machine with the port of this process.
-	Own   bool
-	Err   error // reason why no broker sent a Hello; nil if one did
-	Hello wire.Hello
+	Own      bool
+	Err      error // reason why no broker sent a Hello; nil if one did
+	Hello    wire.Hello
+	Received time.Time // when the Hello arrived, on the clock of this process
+	// Secured is true if the address has no Hello for this process, because the broker there requires a certificate.
+	Secured bool
 }
 
 // AtWrongPort reports whether the address has a port that is not for brokers, such as the port for clients. Then Err names
@@ -155,12 +161,15 @@ func decideReturn(self Self, answers []Answer) Decision {
 }
 
 // decideJoin decides for a blank broker. If a broker on the list has a cluster, the blank broker joins this cluster,
-// through the brokers that know the cluster's latest recovery. Otherwise decideJoin returns false.
+// through the brokers that know the cluster's latest recovery. It ignores a recovery that a broker on the list has
+// refused. Without a cluster on the list, decideJoin returns false.
 func decideJoin(self Self, answers []Answer) (d Decision, decided bool) {
 	d = Decision{Action: Join}
 	for _, a := range answers {
 		switch {
 		case a.Err != nil || a.Hello.ClusterID == "" || self.isFrom(a):
+			continue
+		case slices.ContainsFunc(answers, func(other Answer) bool { return Refuses(other.Hello, a.Hello) }):
 			continue
 		case d.ClusterID != "" && d.ClusterID != a.Hello.ClusterID:
 			return Decision{Action: Refuse, Why: fmt.Sprintf(

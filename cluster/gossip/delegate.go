@@ -11,6 +11,7 @@ import (
 type delegate struct {
 	clusterID string
 	self      string // memberlist name of this process
+	own       Member // this process
 	meta      []byte
 	notify    func(Event)
 	others    *memberTable
@@ -35,26 +36,56 @@ func (d *delegate) LocalState(bool) []byte { return nil }
 // MergeRemoteState implements memberlist.Delegate.
 func (d *delegate) MergeRemoteState([]byte, bool) {}
 
-// NotifyAlive rejects a process of another cluster.
+// NotifyAlive rejects a process of another cluster or recovery epoch, and a duplicate of a member.
 func (d *delegate) NotifyAlive(node *memberlist.Node) error {
-	_, clusterID, err := memberOf(node)
-	if err != nil {
+	m, err := d.memberOfCluster(node)
+	if err != nil || node.Name == d.self {
 		return err
 	}
-	if clusterID != d.clusterID {
-		return fmt.Errorf("process belongs to cluster %s", clusterID)
+	if m.RecoveryEpoch != d.own.RecoveryEpoch {
+		d.notify(MemberRejected{m})
+		return fmt.Errorf("process is in recovery epoch %d", m.RecoveryEpoch)
 	}
-	return nil
+	return d.rejectDuplicate(m)
 }
 
-// NotifyMerge rejects the member list of another process if the list has a member of another cluster.
+// NotifyMerge rejects the member list of another process if the list has a member of another cluster, or a running
+// duplicate of a member. It leaves other recovery epochs to NotifyAlive, because older versions mix them in one list.
 func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
-	for _, node := range nodes {
-		if err := d.NotifyAlive(node); err != nil {
-			return fmt.Errorf("reject member list with %.100q: %w", node.Name, err)
+	var rejected error
+	for _, node := range nodes { // without an early end, so that a duplicate of this process is always reported
+		m, err := d.memberOfCluster(node)
+		running := node.State == memberlist.StateAlive || node.State == memberlist.StateSuspect
+		if err == nil && running && node.Name != d.self && m.RecoveryEpoch == d.own.RecoveryEpoch {
+			err = d.rejectDuplicate(m)
+		}
+		if err != nil {
+			rejected = fmt.Errorf("reject member list with %.100q: %w", node.Name, err)
 		}
 	}
-	return nil
+	return rejected
+}
+
+// memberOfCluster decodes a process, and returns an error if it belongs to another cluster.
+func (d *delegate) memberOfCluster(node *memberlist.Node) (Member, error) {
+	m, clusterID, err := memberOf(node)
+	if err == nil && clusterID != d.clusterID {
+		err = fmt.Errorf("process belongs to cluster %s", clusterID)
+	}
+	return m, err
+}
+
+// rejectDuplicate returns an error if this process or a member has the directory of m at another address.
+func (d *delegate) rejectDuplicate(m Member) error {
+	present, found := d.own, true
+	if m.Directory != d.own.Directory {
+		present, found = d.others.withDirectory(m.Directory)
+	}
+	if !found || present.Address == m.Address {
+		return nil
+	}
+	d.notify(MemberRejected{m})
+	return fmt.Errorf("broker %d runs at %s with the same directory", present.Broker, present.Address)
 }
 
 // NotifyConflict logs that two addresses announce the same member name. This should never happen, because the name contains

@@ -20,8 +20,11 @@
 //   - Members of another cluster are never accepted. The cluster id is the label of every packet and stream, and is checked
 //     again in the metadata of each member. So two clusters stay separate even if their brokers have each other's addresses
 //     by mistake. Only encryption keys protect against attackers (keys.go).
+//   - Members of another recovery epoch are never accepted either.
 //   - A member's name belongs to one process, because it consists of the directory id and the incarnation. So a broker that
-//     restarts at another address is reported immediately, even before its previous process is declared failed.
+//     restarts at its address is reported immediately, even before its previous process is declared failed.
+//   - A directory has only one address at a time. A process with the directory of a member at another address may run on a copy.
+//     It is accepted only after the member has left or failed. So a copy of a cluster does not merge with the original.
 //   - A broker has a list of addresses, its contacts (contacts.go). As long as the broker runs, it tries to join each
 //     contact that is not a member at the moment. So two parts of a cluster that were disconnected for a long time find each other again.
 //   - A member's metadata has at most maxMetaBytes, however long its address is. Memberlist panics above 512 bytes.
@@ -60,7 +63,7 @@ type Member struct {
 	Authorizer    bool   // whether it checks the permissions of its clients; false if its version of Troupe does not report this
 }
 
-// Event is one of MemberJoined, MemberUpdated and MemberFailed.
+// Event is one of MemberJoined, MemberUpdated, MemberFailed and MemberRejected.
 type Event interface{ event() }
 
 // MemberJoined reports a process that has appeared, or reappeared after it was reported as failed.
@@ -72,9 +75,14 @@ type MemberUpdated struct{ Member }
 // MemberFailed reports a process that no longer answers any member, or that has left.
 type MemberFailed struct{ Member }
 
-func (MemberJoined) event()  {}
-func (MemberUpdated) event() {}
-func (MemberFailed) event()  {}
+// MemberRejected reports a process of this cluster that does not become a member. It has another recovery epoch, or the
+// directory of a member at another address. The event is repeated for each announcement of the process.
+type MemberRejected struct{ Member }
+
+func (MemberRejected) event() {}
+func (MemberJoined) event()   {}
+func (MemberUpdated) event()  {}
+func (MemberFailed) event()   {}
 
 // Config has the settings of gossip.
 type Config struct {
@@ -177,7 +185,10 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.PushPullInterval = 5 * time.Second
 	c.Keyring = g.keyring
 	c.Logger = log.New(newLogWriter(g.log, g.cfg.Now), "", 0)
-	d := &delegate{clusterID: g.cfg.ClusterID, self: c.Name, meta: encodeMeta(g.cfg), notify: g.cfg.Notify, others: &g.others, log: g.log}
+	d := &delegate{clusterID: g.cfg.ClusterID, self: c.Name, own: g.cfg.Self, meta: encodeMeta(g.cfg), notify: g.cfg.Notify, others: &g.others, log: g.log}
+	if _, announced, err := decodeMeta(d.meta); err == nil && announced.Address == "" {
+		d.own.Address = g.cfg.Advertise.String() // as other members see it
+	}
 	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict = d, d, d, d, d
 	return c
 }

@@ -229,19 +229,65 @@ func TestSilentMemberIsReportedFailed(t *testing.T) {
 	a.waitFor(t, "failure of b", isFailed(2, 200))
 }
 
-func TestRestartAtNewAddressIsReportedBeforeOldProcessFails(t *testing.T) {
+func isRejected(broker wire.BrokerID, incarnation wire.Incarnation) func(Event) bool {
+	return func(e Event) bool {
+		r, ok := e.(MemberRejected)
+		return ok && r.Broker == broker && r.Incarnation == incarnation
+	}
+}
+
+// expectMembers checks the incarnations of the other members.
+func (p *process) expectMembers(t *testing.T, want ...wire.Incarnation) {
+	t.Helper()
+	var got []wire.Incarnation
+	for _, m := range p.Members() {
+		got = append(got, m.Incarnation)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("members that process %d sees = %v, want %v", p.cfg.Self.Incarnation, got, want)
+	}
+}
+
+func TestDirectoryJoinsAtNewAddressOnlyAfterOldProcessHasEnded(t *testing.T) {
+	t.Parallel()
 	a, b := startProcess(t, "cluster-a", 1, 100), startProcess(t, "cluster-a", 2, 200)
 	b.SetContacts([]string{a.address})
 	a.waitFor(t, "join of b", isJoined(2, 200, b.address))
 
 	again := startProcess(t, "cluster-a", 2, 201)
 	again.SetContacts([]string{a.address})
-	a.waitFor(t, "join of the next process of b", func(e Event) bool {
-		if isFailed(2, 200)(e) {
-			t.Error("the previous process was reported as failed before the new one joined, want the join first")
-		}
-		return isJoined(2, 201, again.address)(e)
-	})
+	a.waitFor(t, "rejection of the copy", isRejected(2, 201))
+	again.waitFor(t, "rejection of the original", isRejected(2, 200))
+	a.expectMembers(t, 200)
+	again.expectMembers(t)
+
+	if err := b.Stop(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	a.waitFor(t, "join of the moved broker", isJoined(2, 201, again.address))
+}
+
+func TestRestartAtSameAddressIsReportedBeforeOldProcessFails(t *testing.T) {
+	t.Parallel()
+	named := func(c *Config) { c.Self.Address = "two.example.com:7946" } // as in Kubernetes, the name stays and the IP address changes
+	a, b := startProcess(t, "cluster-a", 1, 100), startProcess(t, "cluster-a", 2, 200, named)
+	b.SetContacts([]string{a.address})
+	a.waitFor(t, "join of b", isJoined(2, 200, "two.example.com:7946"))
+
+	startProcess(t, "cluster-a", 2, 201, named).SetContacts([]string{a.address})
+	a.waitFor(t, "join of the next process of b", isJoined(2, 201, "two.example.com:7946"))
+	a.expectMembers(t, 200, 201)
+}
+
+func TestProcessOfAnotherRecoveryEpochIsRejected(t *testing.T) {
+	t.Parallel()
+	a := startProcess(t, "cluster-a", 1, 100)
+	recovered := startProcess(t, "cluster-a", 2, 200, func(c *Config) { c.Self.RecoveryEpoch = 1 })
+	recovered.SetContacts([]string{a.address})
+	a.waitFor(t, "rejection of the recovered broker", isRejected(2, 200))
+	recovered.waitFor(t, "rejection of the old broker", isRejected(1, 100))
+	a.expectMembers(t)
+	recovered.expectMembers(t)
 }
 
 func TestClustersThatContactEachOtherNeverMerge(t *testing.T) {
@@ -272,7 +318,7 @@ func TestMemberWithForeignOrInvalidMetadataIsRejected(t *testing.T) {
 		tune(node)
 		return node
 	}
-	d := &delegate{clusterID: "cluster-a"}
+	d := &delegate{others: new(memberTable), clusterID: "cluster-a"}
 	ours := announced("cluster-a", func(*memberlist.Node) {})
 	if err := errors.Join(d.NotifyAlive(ours), d.NotifyMerge([]*memberlist.Node{ours})); err != nil {
 		t.Errorf("validation of a member of this cluster returned %v, want no error", err)

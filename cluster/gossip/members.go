@@ -43,3 +43,15 @@ func (r *memberTable) all() []memberEntry {
 	}
 	return list
 }
+
+// withDirectory returns a member with a directory. All such members have the same address.
+func (r *memberTable) withDirectory(directory string) (Member, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.byName {
+		if p.Directory == directory {
+			return p.Member, true
+		}
+	}
+	return Member{}, false
+}

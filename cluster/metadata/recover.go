@@ -70,3 +70,17 @@ func (r *ClusterRecovered) apply(d *draft) error {
 	}
 	return nil
 }
+
+// AsNewCluster returns the image with another cluster id, and without any address of a broker. It is for a copy of a
+// cluster, whose brokers and clients must never contact the original. No record has this change: the result becomes
+// the snapshot of a new metadata log.
+func (img *Image) AsNewCluster(clusterID string) *Image {
+	d := &draft{Image: *img}
+	d.clusterID = clusterID
+	for _, old := range img.brokers {
+		b := *old
+		b.Host, b.Port, b.ClusterAddress, b.Endpoints = "", 0, "", nil
+		d.setBroker(&b)
+	}
+	return &d.Image
+}

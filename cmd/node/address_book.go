@@ -21,7 +21,8 @@ import (
 type addressBook struct {
 	mu      sync.Mutex
 	brokers map[wire.BrokerID]*entry
-	links   *peer.Links // nil until attach() was called
+	links   *peer.Links     // nil until attach() was called
+	shunned map[string]bool // addresses of a copy of this cluster, or of its original
 	changed chan struct{}
 }
 
@@ -35,7 +36,7 @@ type entry struct {
 }
 
 func newAddressBook() *addressBook {
-	return &addressBook{brokers: make(map[wire.BrokerID]*entry), changed: make(chan struct{}, 1)}
+	return &addressBook{brokers: make(map[wire.BrokerID]*entry), shunned: make(map[string]bool), changed: make(chan struct{}, 1)}
 }
 
 // addresses() lists all addresses of the broker, the most likely one first.
@@ -64,6 +65,9 @@ func (b *addressBook) update(id wire.BrokerID, change func(*entry)) {
 		b.brokers[id] = e
 	}
 	change(e)
+	if slices.ContainsFunc(e.alive, func(m gossip.Member) bool { return m.Incarnation == e.incarnation }) {
+		e.known = "" // the broker was found; if this cluster is a copy, the original may start at the earlier address
+	}
 	b.updateLinks(id, e)
 	select {
 	case b.changed <- struct{}{}:
@@ -114,7 +118,29 @@ func (b *addressBook) setAlive(m gossip.Member) {
 	b.update(m.Broker, func(e *entry) {
 		e.removeProcess(m)
 		e.alive = slices.Insert(e.alive, 0, m)
+		delete(b.shunned, m.Address)
 	})
+}
+
+// shun marks the addresses of brokers that run in another cluster with the same id. An address is not shunned while
+// gossip sees a process there.
+func (b *addressBook) shun(members []wire.Member) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, m := range members {
+		e := b.brokers[m.Broker]
+		if e != nil && slices.Contains(e.addresses(), m.Address) &&
+			!slices.ContainsFunc(e.alive, func(alive gossip.Member) bool { return alive.Address == m.Address }) {
+			b.shunned[m.Address] = true
+		}
+	}
+}
+
+// shuns reports whether the links must not dial an address.
+func (b *addressBook) shuns(address string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.shunned[address]
 }
 
 // setFailed removes a process that gossip no longer sees. If it was the broker's only process, its address is kept as an earlier

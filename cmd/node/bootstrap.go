@@ -43,12 +43,14 @@ func (n *Node) joinCluster(ctx context.Context) error {
 		case bootstrap.Found:
 			return n.foundCluster()
 		case bootstrap.Return:
+			n.loadPeers()
 			n.useIdentity()
 			n.warnOfForeign(d)
 			return nil
 		case bootstrap.StartOver:
 			n.warnOfForeign(d)
-			if err := n.startOver(d.RecoveryEpoch); err != nil {
+			n.loadPeers()
+			if err := n.meetRecovery(ctx, d.RecoveryEpoch, answers); err != nil {
 				return err
 			}
 			n.useIdentity()
@@ -137,6 +139,7 @@ func (n *Node) askAll(ctx context.Context) []bootstrap.Answer {
 		asking.Go(func() {
 			answer := bootstrap.Answer{Address: address, Own: n.isOwnAddress(ctx, address)}
 			answer.Hello, answer.Err = n.helloClient.hello(ctx, address, self)
+			answer.Received = n.opts.Now()
 			answers[i] = answer
 		})
 	}
@@ -192,6 +195,7 @@ func (n *Node) ownHello() wire.Hello {
 	} else if first.ClusterID != "" {
 		hello.ClusterID, hello.Broker = first.ClusterID, first.BrokerID
 	}
+	n.describeHistory(&hello)
 	return hello
 }
 
@@ -226,6 +230,7 @@ func (n *Node) foundCluster() (err error) {
 			return err
 		}
 	}
+	n.history.saved.Store(&savedHistory{ClusterID: identity.ClusterID})
 	n.identity.Store(&identity)
 	n.log.Info("founding a cluster", "cluster_id", identity.ClusterID, "broker", identity.BrokerID)
 	return nil
@@ -255,15 +260,21 @@ func (n *Node) saveBootstrap(b savedBootstrap) error {
 	return nil
 }
 
-// useIdentity takes the identity of this broker, and the last addresses of the other brokers, from the first log directory.
+// useIdentity takes the identity of this broker from the first log directory.
 func (n *Node) useIdentity() {
 	identity := n.dirs[0].Identity()
 	n.identity.Store(&identity)
+}
+
+// loadPeers takes the last addresses of this broker and of the other brokers from the first log directory.
+func (n *Node) loadPeers() {
+	identity := n.dirs[0].Identity()
 	var saved savedPeers
 	if err := readJSON(n.opts.FS, filepath.Join(n.dirs[0].Path(), peersFile), &saved); err != nil {
 		n.log.Warn("cannot read the last addresses of the other brokers", "err", err)
 	}
 	if saved.ClusterID == identity.ClusterID {
+		n.formerAddress = saved.Own
 		for _, b := range saved.Brokers {
 			if b.ID != identity.BrokerID {
 				n.book.addKnown([]wire.Member{{Broker: b.ID, Address: b.Address}})
@@ -309,6 +320,7 @@ func (n *Node) join(ctx context.Context, d bootstrap.Decision) error {
 			}
 		}
 		identity.ClusterID, identity.BrokerID, identity.RecoveryEpoch = reply.ClusterID, reply.Broker, d.RecoveryEpoch
+		n.history.saved.Store(&savedHistory{ClusterID: identity.ClusterID, RecoveryEpoch: identity.RecoveryEpoch})
 		n.identity.Store(&identity)
 		n.log.Info("joined a cluster", "cluster_id", reply.ClusterID, "broker", reply.Broker, "by", address)
 		if err := n.saveBootstrap(savedBootstrap{ClusterID: reply.ClusterID, DirectoryID: identity.DirectoryID}); err != nil {

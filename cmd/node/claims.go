@@ -68,7 +68,7 @@ func (c *refusedClaim) record(now time.Time, claim error) (log bool) {
 
 // onHello handles the Hello of another broker. A Hello that names this broker's id in another cluster is a claim.
 func (n *Node) onHello(ctx context.Context, asker wire.Hello) {
-	n.checkRecoveryEpoch(asker)
+	n.checkConflict(asker)
 	me := n.identity.Load()
 	broker := n.actors.Load()
 	if asker.Known < 0 || me == nil || broker == nil || !n.serving.Load() {
@@ -116,7 +116,7 @@ func (n *Node) lookForMissing() error {
 			self.Known, self.Members = m.Broker, nil
 			found, err := n.helloClient.hello(n.life, m.Address, self)
 			if err != nil || found.ClusterID == "" || found.ClusterID == self.ClusterID {
-				n.checkRecoveryEpoch(found)
+				n.checkConflict(found)
 				continue
 			}
 			if now := n.opts.Now(); now.Sub(logged[found.ClusterID]) >= claimLogInterval {

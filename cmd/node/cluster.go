@@ -44,7 +44,7 @@ func (n *Node) openClusterPort(context.Context) error {
 	unknown := prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "troupe_cluster_port_strangers_total", Help: "Connections to the cluster port that spoke none of its protocols.",
 	})
-	n.registry.MustRegister(unknown)
+	n.registry.MustRegister(unknown, n.conflicts.metric())
 	n.helloClient = helloClient{dialer: n.opts.Dialer, tls: n.clusterTLS, optional: n.cfg.ClusterTLSOptional}
 	n.ports = clusterPorts{newClusterPort(n.cluster, n.files.brokers, n.log, n.opts.Now, unknown)}
 	if n.controllers != nil {
@@ -124,7 +124,7 @@ func (n *Node) connect(ctx context.Context) error {
 	n.links = peer.New(peer.Identity{
 		ClusterID: me.ClusterID, Broker: me.BrokerID, Directory: me.DirectoryID,
 		Incarnation: n.incarnation, RecoveryEpoch: me.RecoveryEpoch,
-	}, peer.Config{TLS: n.clusterTLS, TLSOptional: n.cfg.ClusterTLSOptional}, n.opts.Dialer, n.log, peerMetrics(n.registry), n.opts.Now)
+	}, peer.Config{TLS: n.clusterTLS, TLSOptional: n.cfg.ClusterTLSOptional}, shunningDialer{n.opts.Dialer, n.book}, n.log, peerMetrics(n.registry), n.opts.Now)
 
 	cfg := gossip.DefaultConfig()
 	cfg.ClusterID, cfg.Keys, cfg.Packets, cfg.Now = me.ClusterID, plain(n.gossipKeys.keys), n.packets, n.opts.Now
@@ -174,6 +174,8 @@ func (n *Node) onGossipEvent(e gossip.Event) {
 		n.onMember(e.Member)
 	case gossip.MemberUpdated:
 		n.onMember(e.Member)
+	case gossip.MemberRejected:
+		n.checkConflict(n.helloOf(e.Member))
 	case gossip.MemberFailed:
 		n.log.Info("gossip no longer sees a broker", "broker", e.Broker, "address", e.Address)
 		n.book.setFailed(e.Member)
@@ -184,7 +186,6 @@ func (n *Node) onGossipEvent(e gossip.Event) {
 }
 
 func (n *Node) onMember(m gossip.Member) {
-	n.checkRecoveryEpoch(n.helloOf(m))
 	if m.Broker != n.identity.Load().BrokerID { // gossip may still see the former process of this broker
 		n.book.setAlive(m)
 		n.warnOfMissingAuthorizer()
@@ -230,9 +231,9 @@ func (n *Node) keepAddresses() error {
 	name := filepath.Join(n.dirs[0].Path(), peersFile)
 	var saved []wire.Member
 	for {
-		n.gossip.SetContacts(append(n.book.contacts(), n.cfg.Join...))
+		n.gossip.SetContacts(n.knownAddresses())
 		if members := n.book.members(); !slices.Equal(members, saved) {
-			file := savedPeers{ClusterID: me.ClusterID, Brokers: []savedBroker{}}
+			file := savedPeers{ClusterID: me.ClusterID, Brokers: []savedBroker{}, Own: n.clusterAddress}
 			for _, m := range members {
 				file.Brokers = append(file.Brokers, savedBroker{ID: m.Broker, Address: m.Address})
 			}

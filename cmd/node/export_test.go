@@ -22,3 +22,9 @@ func NewBrokerCertificates(t *testing.T) (issue func(name string) TLSFiles) {
 		return TLSFiles{Cert: writeConfig(t, name+".pem", string(issued.Certificate)), Key: writeConfig(t, name+".key", string(issued.Key)), CA: ca}
 	}
 }
+
+// Contacts returns the addresses at which the broker looks for other brokers.
+func (n *Node) Contacts() []string { return n.book.contacts() }
+
+// Gauge returns the value of one of the broker's metrics.
+func (n *Node) Gauge(t *testing.T, name string) float64 { return gauge(t, n.registry, name) }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/cluster/bootstrap"
 	"github.com/troupe-mq/troupe/cluster/gossip"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -17,7 +19,7 @@ import (
 // If lost brokers return later, they still have the old metadata, and a majority of the old voters can even elect a
 // controller. Brokers of different recovery epochs have no links, so this controller cannot reach the recovered cluster.
 // A broker that learns of a higher epoch stops using its metadata log. Then it joins the recovered cluster with its old id
-// and its partitions.
+// and its partitions. It does not do so if its own side had a quorum at the time of the recovery (copies.go).
 
 // LeftBehindError ends a broker whose cluster was recovered without it. After a restart, the broker joins the recovered cluster
 // through the broker at the address Join.
@@ -33,7 +35,6 @@ func (e *LeftBehindError) Error() string {
 // leftBehind holds what a running broker knows about a recovery of its cluster without this broker.
 type leftBehind struct {
 	mu      sync.Mutex
-	asking  map[string]bool         // addresses that are being asked for their recovery epoch
 	err     *LeftBehindError        // nil until a recovery is confirmed
 	abandon context.CancelCauseFunc // cancels the start of the broker
 }
@@ -48,60 +49,6 @@ func (l *leftBehind) reason() error {
 	return l.err
 }
 
-// beginAsking records that this broker asks an address for its recovery epoch. It returns false if the request is
-// unnecessary: another one is in progress, or a recovery is already confirmed.
-func (l *leftBehind) beginAsking(address string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.err != nil || l.asking[address] {
-		return false
-	}
-	if l.asking == nil {
-		l.asking = make(map[string]bool)
-	}
-	l.asking[address] = true
-	return true
-}
-
-func (l *leftBehind) endAsking(address string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.asking, address)
-}
-
-// checkRecoveryEpoch ends this broker if another broker of its cluster is in a higher recovery epoch. The epoch in the
-// Hello can come from gossip, which TLS does not protect. So checkRecoveryEpoch first asks the broker at the address in
-// the Hello for its recovery epoch, with TLS if the brokers use it. It does not block.
-func (n *Node) checkRecoveryEpoch(there wire.Hello) {
-	me := n.identity.Load()
-	if me == nil {
-		return
-	}
-	self := bootstrap.Self{ClusterID: me.ClusterID, RecoveryEpoch: me.RecoveryEpoch}
-	if !self.LeftBehind(there) || !n.left.beginAsking(there.Address) {
-		return
-	}
-	n.tasks.Go(func() {
-		defer n.left.endAsking(there.Address)
-		for range recoveryAttempts {
-			answer, err := n.helloClient.hello(n.life, there.Address, n.ownHello())
-			if err == nil {
-				if self.LeftBehind(answer) {
-					n.endLeftBehind(answer.RecoveryEpoch, there.Address)
-				}
-				return
-			}
-			if sleepJittered(n.life, claimInterval) != nil {
-				return
-			}
-		}
-	})
-}
-
-// recoveryAttempts limits the requests to a broker that seems to have a higher recovery epoch. If all requests fail, the next
-// message with this epoch starts new requests.
-const recoveryAttempts = 10
-
 // endLeftBehind ends this broker, whose next start joins the recovered cluster.
 func (n *Node) endLeftBehind(epoch uint64, address string) {
 	n.left.mu.Lock()
@@ -109,8 +56,7 @@ func (n *Node) endLeftBehind(epoch uint64, address string) {
 	if n.left.err != nil {
 		return
 	}
-	identity := n.dirs[0].Identity()
-	if err := n.saveBootstrap(savedBootstrap{ClusterID: identity.ClusterID, DirectoryID: identity.DirectoryID, RecoveryEpoch: epoch}); err != nil {
+	if err := n.saveBootstrap(joiningRecovery(n.dirs[0], epoch, address)); err != nil {
 		n.log.Error("cannot join the cluster that was recovered without this broker", "err", err)
 		return
 	}
@@ -137,8 +83,13 @@ func (n *Node) checkRecovery(context.Context) error {
 				n.dirs[0].Path(), d.Path())
 		}
 	}
-	if epoch := n.savedBootstrap().RecoveryEpoch; epoch > first.RecoveryEpoch {
-		return n.startOver(epoch)
+	n.readHistory()
+	saved := n.savedBootstrap()
+	if saved.RecoveryEpoch > 0 && saved.Join != "" && !slices.Contains(n.cfg.Join, saved.Join) {
+		n.cfg.Join = append(slices.Clone(n.cfg.Join), saved.Join)
+	}
+	if saved.RecoveryEpoch > first.RecoveryEpoch {
+		return n.startOver(saved.RecoveryEpoch, saved.Join)
 	}
 	return raiseRecoveryEpoch(n.dirs, first.RecoveryEpoch)
 }
@@ -146,9 +97,8 @@ func (n *Node) checkRecovery(context.Context) error {
 // startOver prepares this broker to join its cluster in another recovery epoch. The broker belongs to the old epoch until the last step.
 // So after an interruption, the next start repeats all steps. SetAsideMetadataLog renames the metadata log, and gives the broker a new
 // raft id: with a blank log and the old raft id, the broker could vote twice in one term. The broker id stays the same.
-func (n *Node) startOver(epoch uint64) error {
-	identity := n.dirs[0].Identity()
-	if err := n.saveBootstrap(savedBootstrap{ClusterID: identity.ClusterID, DirectoryID: identity.DirectoryID, RecoveryEpoch: epoch}); err != nil {
+func (n *Node) startOver(epoch uint64, join string) error {
+	if err := n.saveBootstrap(joiningRecovery(n.dirs[0], epoch, join)); err != nil {
 		return err
 	}
 	kept := "none"
@@ -159,10 +109,36 @@ func (n *Node) startOver(epoch uint64) error {
 	}
 	n.log.Warn("joining the recovered cluster with the partitions of this broker",
 		"recovery_epoch", epoch, "metadata_log_kept_as", kept)
+	defer n.readHistory() // the history of the old epoch no longer applies
 	return raiseRecoveryEpoch(n.dirs, epoch)
+}
+
+// joiningRecovery returns the content of bootstrapFile for a broker that joins a recovered cluster at an address.
+func joiningRecovery(first *storage.Dir, epoch uint64, join string) savedBootstrap {
+	identity := first.Identity()
+	return savedBootstrap{ClusterID: identity.ClusterID, DirectoryID: identity.DirectoryID, RecoveryEpoch: epoch, Join: join}
+}
+
+// meetRecovery handles a starting broker whose --join list has a broker with a higher recovery epoch. Unless the rules
+// let the broker join that recovery at once, the broker returns to its old cluster, and watches the recovered one.
+func (n *Node) meetRecovery(ctx context.Context, epoch uint64, answers []bootstrap.Answer) error {
+	clusterID := n.dirs[0].Identity().ClusterID
+	for _, a := range answers {
+		if a.Hello.ClusterID != clusterID || a.Hello.RecoveryEpoch != epoch {
+			continue
+		}
+		if n.judgeRecovery(ctx, a, a.Received) == bootstrap.JoinRecovery {
+			return n.startOver(epoch, a.Address)
+		}
+		break
+	}
+	return ctx.Err()
 }
 
 // helloOf returns a Hello with what gossip knows about a broker of this cluster.
 func (n *Node) helloOf(m gossip.Member) wire.Hello {
-	return wire.Hello{ClusterID: n.identity.Load().ClusterID, RecoveryEpoch: m.RecoveryEpoch, Address: m.Address}
+	return wire.Hello{
+		ClusterID: n.identity.Load().ClusterID, RecoveryEpoch: m.RecoveryEpoch, Address: m.Address,
+		Directory: m.Directory, Incarnation: m.Incarnation,
+	}
 }

@@ -10,6 +10,8 @@
 //	hello.go              requests between brokers that have no links yet
 //	claims.go             a broker that lost its disk returns to its cluster
 //	recover.go            recovery of a cluster from one broker; left_behind.go: other brokers join the recovered cluster
+//	copies.go             conflicts with copies of the cluster; yield.go: an operator decides; recovery_history.go: the evidence
+//	survey.go             a Hello to all brokers of the cluster
 //	cluster.go            links and gossip, once the cluster is known
 //	address_book.go       addresses of the other brokers, from all sources
 //	client_port.go        the port for clients, also during the start; mux.go: its two protocols
@@ -133,6 +135,7 @@ type Node struct {
 	clusterTLS     func() *tls.Config // returns the configuration for a connection between brokers; nil without TLS
 	gossipKeys     *keyRing
 	clusterAddress string                  // advertised to other brokers
+	formerAddress  string                  // clusterAddress of the previous process; "" if unknown
 	registration   metadata.RegisterBroker // without RaftID; ID is wire.NoBroker if node.id is not configured
 	ports          clusterPorts
 	helloClient    helloClient
@@ -153,6 +156,8 @@ type Node struct {
 	claim       refusedClaim
 	yielded     atomic.Pointer[YieldedError]
 	left        leftBehind
+	conflicts   conflicts
+	history     history
 	clientLimit atomic.Int64 // limit of open client connections
 	limits      clientLimits
 	serving     atomic.Bool
@@ -184,9 +189,12 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	defer n.left.abandon(nil)
 	for _, step := range []func(context.Context) error{
 		n.applyQuorum, n.listen, n.findOpenPorts, n.openDirectories, n.saveQuorumUse, n.checkRecovery, n.finishYielding, n.startConsole, n.openClusterPort, n.openClientPorts,
-		n.joinCluster, n.connect, n.startActors, n.serveClients,
+		n.joinCluster, n.checkCopy, n.connect, n.startActors, n.serveClients,
 	} {
 		if err := step(ctx); err != nil {
+			if cause := context.Cause(ctx); errors.As(cause, new(*copyError)) {
+				err = cause
+			}
 			err = cmp.Or(n.left.reason(), err)
 			stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 			err = errors.Join(err, n.Stop(stopCtx))

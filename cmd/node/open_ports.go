@@ -69,7 +69,7 @@ func (n *Node) warnOfMissingAuthorizer() {
 
 // warnings() returns what an operator should change, in sentences.
 func (n *Node) warnings() []string {
-	warnings := n.exposed.warnings()
+	warnings := append(n.conflicts.alarms(), n.exposed.warnings()...)
 	if n.lacksAuthorizer() {
 		warnings = append(warnings, authorizerWarning+"; "+authorizerRemedy)
 	}

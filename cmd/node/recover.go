@@ -1,14 +1,19 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/cluster/bootstrap"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // Recovery restores the metadata of a cluster from the copy of one broker. This broker becomes the only voter. An operator runs
@@ -19,7 +24,7 @@ import (
 //  2. It copies the metadata log, and keeps the copy.
 //  3. It replaces the metadata log in one step. In the new metadata, all brokers are fenced, and no partition has a leader or an ISR:
 //     see metadata.Recover.
-//  4. It writes the new recovery epoch to meta.json in every directory.
+//  4. It writes the new recovery epoch to meta.json in every directory, and the time of the recovery to recoveries.json.
 //  5. It removes recovery.json.
 //
 // So there is always a complete old or new log, and an interrupted recovery can run again. If the log is damaged, Run renames it
@@ -31,6 +36,9 @@ type Recovery struct {
 	Interrupted bool
 	// Damage is nil if the whole log can be read. Otherwise it is the error of the read, and the field Found shows the readable part.
 	Damage error
+	// NewCluster makes the directories a separate cluster, with a new id and without the addresses of the old brokers. The caller
+	// sets it before Check.
+	NewCluster bool
 
 	opts Options
 	dirs []*storage.Dir
@@ -43,7 +51,8 @@ type Recovery struct {
 type savedRecovery struct {
 	DirectoryID   string `json:"directory_id"` // id of the first directory; a file with another id is a copy from elsewhere and is ignored
 	RecoveryEpoch uint32 `json:"recovery_epoch"`
-	KeptAs        string `json:"kept_as"` // name of the old log
+	KeptAs        string `json:"kept_as"`                  // name of the old log
+	NewClusterID  string `json:"new_cluster_id,omitempty"` // id that the cluster gets; "" if it keeps its id
 }
 
 // PrepareRecovery opens, locks and reads the log directories of a stopped broker. The directory with the metadata must be the
@@ -60,38 +69,55 @@ func PrepareRecovery(data []string, opts Options) (*Recovery, error) {
 	return r, nil
 }
 
-// open() opens the directories. It creates none.
-func (r *Recovery) open(data []string) error {
+// open() opens the directories, and reads recovery.json of an unfinished recovery.
+func (r *Recovery) open(data []string) (err error) {
+	if r.dirs, err = r.opts.openAllStopped(data); err != nil {
+		return err
+	}
+	if r.mark, err = loadRecovery(r.opts.FS, r.dirs[0]); err != nil {
+		return err
+	}
+	return checkOneBroker(r.dirs, r.mark.NewClusterID)
+}
+
+// openAllStopped opens the directories of a stopped broker. It creates none. The caller closes the returned
+// directories, also after an error.
+func (o Options) openAllStopped(data []string) (dirs []*storage.Dir, err error) {
 	for _, path := range data {
 		absolute, err := filepath.Abs(path)
 		if err != nil {
-			return fmt.Errorf("log directory %s: %w", path, err)
+			return dirs, fmt.Errorf("log directory %s: %w", path, err)
 		}
-		if _, err := r.opts.FS.Stat(filepath.Join(absolute, "meta.json")); err != nil {
-			return fmt.Errorf("%s is no log directory of a broker, because its meta.json cannot be read: %w", path, err)
+		if _, err := o.FS.Stat(filepath.Join(absolute, "meta.json")); err != nil {
+			return dirs, fmt.Errorf("%s is no log directory of a broker, because its meta.json cannot be read: %w", path, err)
 		}
-		dir, err := r.opts.openStopped(absolute, path)
+		dir, err := o.openStopped(absolute, path)
 		if err != nil {
-			return err
+			return dirs, err
 		}
-		r.dirs = append(r.dirs, dir)
+		dirs = append(dirs, dir)
 	}
-	first := r.dirs[0].Identity()
-	for _, d := range r.dirs[1:] {
-		if other := d.Identity(); !other.Blank() && (other.ClusterID != first.ClusterID || other.BrokerID != first.BrokerID) {
+	return dirs, nil
+}
+
+// checkOneBroker returns an error if the directories belong to different brokers. If the directories are about to get
+// the cluster id newID, some of them may have it already.
+func checkOneBroker(dirs []*storage.Dir, newID string) error {
+	first := dirs[0].Identity()
+	for _, d := range dirs[1:] {
+		other := d.Identity()
+		sameCluster := other.ClusterID == first.ClusterID || newID != "" && (other.ClusterID == newID || first.ClusterID == newID)
+		if !other.Blank() && (!sameCluster || other.BrokerID != first.BrokerID) {
 			return fmt.Errorf("%s belongs to broker %d of cluster %s, and %s to broker %d of cluster %s: name the directories of one broker",
-				data[0], first.BrokerID, first.ClusterID, d.Path(), other.BrokerID, other.ClusterID)
+				dirs[0].Path(), first.BrokerID, first.ClusterID, d.Path(), other.BrokerID, other.ClusterID)
 		}
 	}
 	return nil
 }
 
-// survey() reads the metadata log, and recovery.json of an unfinished recovery.
+// survey() reads the metadata log.
 func (r *Recovery) survey() error {
 	var err error
-	if r.mark, err = loadRecovery(r.opts.FS, r.dirs[0]); err != nil {
-		return err
-	}
 	r.Interrupted = r.mark.RecoveryEpoch > 0
 	inUse := r.logName(metadataLogDir)
 	if _, err = r.opts.FS.Stat(inUse); err == nil {
@@ -138,12 +164,48 @@ func (r *Recovery) logName(name string) string {
 	return filepath.Join(r.dirs[0].Path(), filepath.Base(name))
 }
 
-// Check returns an error if the cluster does not need a recovery.
-func (r *Recovery) Check() error {
-	if voters := r.Found.Voters; !r.Interrupted && r.Damage == nil && len(voters) == 1 && voters[0] == r.Found.Broker {
+// Check returns an error if the cluster does not need a recovery. It asks all brokers whose addresses the directory has.
+func (r *Recovery) Check(ctx context.Context) error {
+	voters := r.Found.Voters
+	switch {
+	case r.Interrupted && r.NewCluster && r.mark.NewClusterID == "":
+		return errors.New("an earlier recovery without --new-cluster was not finished: finish it first, and then run the command again with --new-cluster")
+	case r.Interrupted, r.NewCluster:
+		return nil
+	case r.Damage == nil && len(voters) == 1 && voters[0] == r.Found.Broker:
 		return fmt.Errorf("broker %d is the only voter of its cluster, so it needs no other broker: just start it", r.Found.Broker)
 	}
-	return nil
+	members := slices.Clone(r.Found.Members)
+	var peers savedPeers
+	if err := readJSON(r.opts.FS, filepath.Join(r.dirs[0].Path(), peersFile), &peers); err == nil && peers.ClusterID == r.Found.ClusterID {
+		for _, b := range peers.Brokers {
+			members = append(members, wire.Member{Broker: b.ID, Address: b.Address})
+		}
+	}
+	addresses := make([]string, len(members))
+	for i, m := range members {
+		addresses[i] = m.Address
+	}
+	self := wire.Hello{
+		Protocol: wire.HelloProtocol, ClusterID: r.Found.ClusterID, RecoveryEpoch: uint64(r.Found.RecoveryEpoch),
+		Broker: wire.NoBroker, Known: wire.NoBroker,
+	}
+	s := survey{client: helloClient{dialer: r.opts.Dialer}, self: self, now: r.opts.Now, patient: true, findSecured: true}
+	answers := s.run(ctx, addresses)
+	history := loadHistory(r.opts, r.dirs[0])
+	history.describe(&self)
+	return cmp.Or(ctx.Err(), bootstrap.CheckRecovery(self, voters, members, answers))
+}
+
+// maxSkippedEpochs limits the recovery epochs that a recovery skips, since each one uses up leader epochs.
+const maxSkippedEpochs = 16
+
+// nextEpoch returns the recovery epoch of the result. It skips the epoch of a refused recovery: if that copy still ran
+// with the same epoch, its brokers would link to those of this recovery.
+func (r *Recovery) nextEpoch() uint32 {
+	refused := loadHistory(r.opts, r.dirs[0]).Refused.RecoveryEpoch
+	epoch := uint64(r.Found.RecoveryEpoch)
+	return uint32(min(max(epoch, refused), epoch+maxSkippedEpochs)) + 1
 }
 
 // Run recovers the cluster, or continues an unfinished recovery. It returns the path of the old log.
@@ -151,8 +213,11 @@ func (r *Recovery) Run() (kept string, err error) {
 	mark := filepath.Join(r.dirs[0].Path(), recoveryFile)
 	if !r.Interrupted {
 		r.mark = savedRecovery{
-			DirectoryID: r.dirs[0].Identity().DirectoryID, RecoveryEpoch: r.Found.RecoveryEpoch + 1,
+			DirectoryID: r.dirs[0].Identity().DirectoryID, RecoveryEpoch: r.nextEpoch(),
 			KeptAs: metadataLogDir + "-" + strconv.FormatInt(r.opts.Now().UnixMilli(), 10) + "-before-recovery",
+		}
+		if r.NewCluster {
+			r.mark.NewClusterID = newUUID()
 		}
 		if err := writeJSON(r.opts.FS, mark, r.mark); err != nil {
 			return "", fmt.Errorf("begin the recovery: %w", err)
@@ -163,10 +228,11 @@ func (r *Recovery) Run() (kept string, err error) {
 		if err := r.keep(kept); err != nil {
 			return "", fmt.Errorf("keep the metadata log as %s: %w", kept, err)
 		}
+		target := controller.RecoveryTarget{MinEpoch: r.mark.RecoveryEpoch, ClusterID: r.mark.NewClusterID}
 		if r.salvaged != "" {
-			r.Found, err = controller.RecoverSalvage(r.opts.FS, r.dirs, kept)
+			r.Found, err = controller.RecoverSalvage(r.opts.FS, r.dirs, kept, target)
 		} else {
-			r.Found, err = controller.RecoverMetadata(r.opts.FS, r.dirs)
+			r.Found, err = controller.RecoverMetadata(r.opts.FS, r.dirs, target)
 		}
 		if err != nil {
 			return "", err
@@ -175,7 +241,37 @@ func (r *Recovery) Run() (kept string, err error) {
 	if err := raiseRecoveryEpoch(r.dirs, uint64(r.mark.RecoveryEpoch)); err != nil {
 		return "", err
 	}
+	if r.mark.NewClusterID != "" {
+		if err := moveToCluster(r.opts.FS, r.dirs, r.mark.NewClusterID); err != nil {
+			return "", err
+		}
+	}
+	history := savedHistory{ClusterID: r.Found.ClusterID, RecoveryEpoch: uint64(r.mark.RecoveryEpoch), RecoveredAt: r.opts.Now().UnixMilli()}
+	if err := writeJSON(r.opts.FS, filepath.Join(r.dirs[0].Path(), historyFile), history); err != nil {
+		return "", err
+	}
 	return kept, removeFile(r.opts.FS, mark)
+}
+
+// moveToCluster removes the addresses of the old cluster, and writes another cluster id to all directories. The first
+// directory is written last, so its id shows that the work is complete.
+func moveToCluster(fsys storage.FS, dirs []*storage.Dir, clusterID string) error {
+	if dirs[0].Identity().ClusterID != clusterID {
+		if err := removeFile(fsys, filepath.Join(dirs[0].Path(), peersFile)); err != nil {
+			return err
+		}
+	}
+	for _, d := range slices.Backward(dirs) {
+		identity := d.Identity()
+		if identity.Blank() || identity.ClusterID == clusterID {
+			continue
+		}
+		identity.ClusterID = clusterID
+		if err := d.SaveIdentity(identity); err != nil {
+			return fmt.Errorf("log directory %s: %w", d.Path(), err)
+		}
+	}
+	return nil
 }
 
 // keep() preserves the old log under another name. An undamaged log stays in use until it is replaced in one step.

@@ -80,8 +80,8 @@ func TestRecoveryOfDamagedLogContinuesAfterPowerCut(t *testing.T) {
 	}
 	stopBroker(t, n)
 	damageCommittedFrame(t, base)
-	if r := survey(t, base); r.Damage == nil || r.Check() != nil {
-		t.Fatalf("Damage = %v, error of Check = %v; want damage, and no error", r.Damage, r.Check())
+	if r := survey(t, base); r.Damage == nil || r.Check(t.Context()) != nil {
+		t.Fatalf("Damage = %v, error of Check = %v; want damage, and no error", r.Damage, r.Check(t.Context()))
 	}
 	cutPowerDuringRecovery(t, base, rand.New(rand.NewPCG(12, 3)))
 }
@@ -248,7 +248,7 @@ func TestRecoveryRefusesRunningBrokerAndForeignDirectories(t *testing.T) {
 		t.Error("PrepareRecovery created the missing directory /nowhere, want only an error")
 	}
 	r := survey(t, disk)
-	if err := r.Check(); err == nil || !strings.Contains(err.Error(), "just start it") {
+	if err := r.Check(t.Context()); err == nil || !strings.Contains(err.Error(), "just start it") {
 		t.Errorf("check of the only voter = %v, want an error with \"just start it\"", err)
 	}
 }

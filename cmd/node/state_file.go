@@ -30,6 +30,9 @@ const (
 	directoriesFile = "directories.json"
 	// recoveryFile exists while "troupe cluster recover" runs, and after it was interrupted.
 	recoveryFile = "recovery.json"
+	// historyFile has the time of the last recovery of the cluster, and the last recovery that this broker has refused. It
+	// exists only after one of the two.
+	historyFile = "recoveries.json"
 
 	maxStateFileBytes = 1 << 20
 )
@@ -37,6 +40,7 @@ const (
 type savedPeers struct {
 	ClusterID string        `json:"cluster_id"`
 	Brokers   []savedBroker `json:"brokers"`
+	Own       string        `json:"own_cluster_address,omitempty"` // address at which this directory was last used
 }
 
 type savedBroker struct {
@@ -50,7 +54,7 @@ type savedBootstrap struct {
 	DirectoryID string `json:"directory_id"` // id of the first directory; a file with another id is a copy from elsewhere and is ignored
 	Founding    bool   `json:"founding"`
 	Yielding    bool   `json:"yielding"` // whether the broker leaves the cluster that it has founded
-	Join        string `json:"join"`     // address of a broker in the cluster that this broker joins instead; set only with Yielding
+	Join        string `json:"join"`     // address of a broker in the cluster that this broker joins instead; only with Yielding or RecoveryEpoch
 	// RecoveryEpoch is the new recovery epoch of the cluster if the cluster was recovered without this broker, and otherwise 0.
 	RecoveryEpoch uint64 `json:"recovery_epoch"`
 }

@@ -61,7 +61,7 @@ cluster from a single broker.`,
 	cmd.AddCommand(
 		newClusterDescribe(&bootstrap), newClusterHealth(std, &bootstrap), newClusterEvents(std, &bootstrap), newClusterRemoveBroker(std, &bootstrap),
 		newClusterUpgrade(&bootstrap), newClusterFinishUpgrade(std, &bootstrap), newClusterConfig(std, &bootstrap), newClusterSecure(std, &bootstrap),
-		newClusterRecover(std), newClusterReplaceDirectory(std),
+		newClusterRecover(std), newClusterYield(std), newClusterReplaceDirectory(std),
 		newClusterGossipKeys(&bootstrap), newClusterRotateGossipKey(&bootstrap),
 	)
 	return cmd

@@ -45,16 +45,9 @@ type recoveryBrokerJSON struct {
 	Rack string `json:"rack"`
 }
 
-func newClusterRecover(std streams) *cobra.Command {
-	var (
-		data                []string
-		yes, dryRun, asJSON bool
-	)
-	cmd := &cobra.Command{
-		Use:   "recover",
-		Short: "Recover a cluster from one broker after most voters are lost permanently",
-		Long: `Recover is the last resort when the disks of most voters are lost permanently. Voters are the brokers that vote on
-the metadata; learners only get a copy of it. As long as most voters can be started again, start them instead.
+const recoverHelp = `Recover is the last resort when the disks of most voters are lost permanently. Voters are the brokers that vote on
+the metadata; learners only get a copy of it. As long as most voters can be started again, start them instead. Recover
+asks the other brokers first, and refuses while most voters answer.
 
 Recover makes the metadata of one remaining broker the metadata of the cluster, and this broker the only voter.
 Stop the broker first, and run the command on one broker only. If several voters remain, compare them with
@@ -73,38 +66,66 @@ disks keep their partitions, and move their old metadata to a directory whose na
 minute after the start of this broker, partitions stop waiting for missing replicas. To end this wait earlier, run
 "troupe topic elect-leaders --unclean".
 
+Brokers that had a quorum at the time of the recovery do not join it. They raise an alarm, and you decide which
+side stays: see "troupe cluster yield --help".
+
+For a drill or a test, run recover with --new-cluster on a copy of a broker's directories. The copy gets a new cluster
+id and keeps no address of the original, so it can run beside the original. "troupe cluster yield --to-cluster" adds
+copies of further brokers.
+
 Recover also repairs the only voter of a cluster if its metadata log is damaged. It keeps the log up to the
-damage.`,
+damage.`
+
+func newClusterRecover(std streams) *cobra.Command {
+	var (
+		data                            []string
+		yes, dryRun, asJSON, newCluster bool
+	)
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Recover a cluster from one broker after most voters are lost permanently",
+		Long:  recoverHelp,
 		Example: `  troupe cluster recover --data /var/lib/troupe --dry-run
   troupe cluster recover --data /var/lib/troupe
-  troupe cluster recover --data /disk1 --data /disk2 --yes --json`,
+  troupe cluster recover --data /disk1 --data /disk2 --yes --json
+  troupe cluster recover --data /restored/copy --new-cluster`,
 		Args: exactly(),
 	}
 	cmd.Flags().StringArrayVar(&data, "data", nil, "`directory` of the broker; repeat for more disks, in the same order as for troupe broker")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the metadata, and change nothing")
+	cmd.Flags().BoolVar(&newCluster, "new-cluster", false, "make a copy of the directories a separate cluster with a new id")
 	yesFlag(cmd.Flags(), &yes)
 	hideBootstrap(cmd)
 	jsonFlag(cmd, &asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
-		case len(data) == 0:
-			return usagef("--data is missing: give the directories that the broker is started with; see %s --help", cmd.CommandPath())
-		case cmd.Flags().Changed("bootstrap"):
-			return usagef("recover works on the directories of a broker that does not run: leave --bootstrap out; see %s --help", cmd.CommandPath())
-		}
-		for i := range data {
-			var err error
-			if data[i], err = input.Path(data[i], os.Getenv("HOME")); err != nil {
-				return &usageError{fmt.Errorf("--data %w", err)}
-			}
+		if err := expandStoppedData(cmd, data); err != nil {
+			return err
 		}
 		recovery, err := node.PrepareRecovery(data, node.Options{Version: readBuildInfo().Version})
 		if err != nil {
 			return err
 		}
+		recovery.NewCluster = newCluster
 		return errors.Join(recoverCluster(cmd.Context(), std, recovery, yes, dryRun, asJSON), recovery.Close())
 	}
 	return cmd
+}
+
+// expandStoppedData checks the flags of a command that works on all directories of a stopped broker, and expands the paths.
+func expandStoppedData(cmd *cobra.Command, data []string) error {
+	switch {
+	case len(data) == 0:
+		return usagef("--data is missing: give the directories that the broker is started with; see %s --help", cmd.CommandPath())
+	case cmd.Flags().Changed("bootstrap"):
+		return usagef("%s works on the directories of a broker that does not run: leave --bootstrap out; see %s --help", cmd.Name(), cmd.CommandPath())
+	}
+	for i := range data {
+		var err error
+		if data[i], err = input.Path(data[i], os.Getenv("HOME")); err != nil {
+			return &usageError{fmt.Errorf("--data %w", err)}
+		}
+	}
+	return nil
 }
 
 // recoverCluster shows the metadata, asks for confirmation, and recovers.
@@ -122,11 +143,15 @@ func recoverCluster(ctx context.Context, std streams, recovery *node.Recovery, y
 		_, err := fmt.Fprintln(std.out, "\nNothing was done. If several voters remain, run recover on the one whose last entry has the highest term. If terms are equal, choose the highest index.")
 		return err
 	}
-	if err := recovery.Check(); err != nil {
+	if err := recovery.Check(ctx); err != nil {
 		return err
 	}
 	what := fmt.Sprintf("Broker %d becomes the only voter of cluster %s. Metadata and records that only other brokers have may be lost. "+
 		"This cannot be undone after the next start of the broker.", shown.BrokerID, shown.ClusterID)
+	if recovery.NewCluster {
+		what = fmt.Sprintf("Broker %d leaves cluster %s and becomes the only voter of a new cluster. Do this only with a copy of the directories. "+
+			"This cannot be undone.", shown.BrokerID, shown.ClusterID)
+	}
 	if err := confirm(ctx, std, yes, what); err != nil {
 		return err
 	}
@@ -141,6 +166,12 @@ func recoverCluster(ctx context.Context, std streams, recovery *node.Recovery, y
 		shown = newRecoveryJSON(recovery)
 		shown.Recovered, shown.KeptAs = true, kept
 		return writeJSON(std.out, shown)
+	}
+	if id := recovery.Found.ClusterID; id != shown.ClusterID {
+		_, err = fmt.Fprintf(std.out, "\nBroker %d is the only voter of the new cluster %s. The old metadata are kept in\n  %s\n"+
+			"Start this broker without --join. To add the copy of another broker, run\n  troupe cluster yield --data DIR --to-cluster=%[2]s\n"+
+			"and start it with --join and the --cluster address of this broker.\n", shown.BrokerID, id, kept)
+		return err
 	}
 	_, err = fmt.Fprintf(std.out, "\nBroker %d is the only voter now (recovery epoch %d). The old metadata are kept in\n  %s\n"+
 		"Start this broker, then the others; \"troupe cluster health\" shows which brokers and replicas are still missing.\n",

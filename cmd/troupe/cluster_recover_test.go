@@ -33,6 +33,10 @@ func TestRecoverMakesOneBrokerTheOnlyVoter(t *testing.T) {
 		t.Errorf("recover of a running broker: exit code = %d, output = %s%s, want a failure", got.code, got.out, got.err)
 	}
 	brokers[2].stop(t, syscall.SIGTERM)
+	got = inProcess(t, "", "cluster", "recover", "--data", survivor, "--yes")
+	if got.code != exitFailed || !strings.Contains(got.err, "2 of its 3 voters answer") {
+		t.Errorf("recover while two voters run: exit code = %d, output = %s%s, want a failure", got.code, got.out, got.err)
+	}
 	brokers[0].kill(t)
 	brokers[1].kill(t)
 
@@ -87,11 +91,34 @@ func TestRecoverMakesOneBrokerTheOnlyVoter(t *testing.T) {
 	}
 }
 
+func TestCopiesOfTwoBrokersBecomeNewCluster(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	first := startBroker(t, t.TempDir())
+	second := startBroker(t, t.TempDir(), "--join", first.ready["cluster"])
+	second.stop(t, syscall.SIGTERM)
+	first.stop(t, syscall.SIGTERM)
+
+	done := fromJSON[recoveryJSON](t, must(t, "", "cluster", "recover", "--data", first.ready["data"], "--new-cluster", "--yes", "--json"))
+	if got := inProcess(t, "", "cluster", "yield", "--data", second.ready["data"], "--to-cluster", done.ClusterID); got.code != exitUsage {
+		t.Errorf("yield without --yes: exit code = %d, stderr = %s, want a usage error", got.code, got.err)
+	}
+	must(t, "", "cluster", "yield", "--data", second.ready["data"], "--to-cluster", done.ClusterID, "--yes")
+	founder := startBroker(t, first.ready["data"])
+	joined := startBroker(t, second.ready["data"], "--join", founder.ready["cluster"])
+	if id := joined.ready["cluster_id"]; id != done.ClusterID || id == first.ready["cluster_id"] || joined.ready["broker_id"] != "2" {
+		t.Errorf("second broker = %v, want broker 2 of the new cluster %s", joined.ready, done.ClusterID)
+	}
+	must(t, "", "cluster", "describe", "--bootstrap="+joined.ready["kafka"])
+}
+
 func TestErrorsOfRecoverCommandSayWhatToDoNext(t *testing.T) {
 	checkCommands(t, "", []commandCase{
 		{"cluster recover", exitUsage, "--data is missing"},
 		{"cluster recover --data /nonexistent --bootstrap 127.0.0.1:1", exitUsage, "leave --bootstrap out"},
 		{"cluster recover --data /nonexistent", exitFailed, "/nonexistent is no log directory of a broker"},
+		{"cluster yield", exitUsage, "--data is missing"},
+		{"cluster yield --data /nonexistent --to-cluster x", exitFailed, "is no cluster id"},
 		{"cluster recover extra", exitUsage, "one argument too many"},
 	})
 }

@@ -173,7 +173,7 @@ func TestHelpTextsHaveExamplesAndShortLines(t *testing.T) {
 }
 
 func TestHelpOfOfflineCommandsOmitsBootstrap(t *testing.T) {
-	for verb, offered := range map[string]bool{"recover": false, "replace-directory": false, "describe": true} {
+	for verb, offered := range map[string]bool{"recover": false, "yield": false, "replace-directory": false, "describe": true} {
 		if help := must(t, "", "cluster", verb, "--help"); strings.Contains(help, "--bootstrap") != offered {
 			t.Errorf("--bootstrap is in the help of cluster %s: %t, want %t:\n%s", verb, !offered, offered, help)
 		}
