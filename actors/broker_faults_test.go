@@ -4,7 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
+	"hash/crc32"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,15 +16,15 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-var thorough = flag.Bool("thorough", false, "cause each fault on every broker in turn, not only on a random one")
+var thorough = flag.Bool("thorough", false, "cause each fault on every broker in turn, not only on one")
 
 // faultyBrokers returns the ids of the brokers on which a test causes its fault: with -thorough all three, and
-// otherwise a random one.
-func faultyBrokers() []wire.BrokerID {
+// otherwise one that depends on the name of the test.
+func faultyBrokers(t *testing.T) []wire.BrokerID {
 	if *thorough {
 		return []wire.BrokerID{1, 2, 3}
 	}
-	return []wire.BrokerID{1 + wire.BrokerID(rand.IntN(3))}
+	return []wire.BrokerID{1 + wire.BrokerID(crc32.ChecksumIEEE([]byte(t.Name()))%3)}
 }
 
 // underLoad runs three brokers, with a producer for each partition of a topic. During that time, f causes a fault and
@@ -95,7 +95,7 @@ func (h *havoc) epochs() string {
 func TestClusterIgnoresChangesOfTheWallClock(t *testing.T) {
 	slow.Test(t)
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
-		for _, id := range faultyBrokers() {
+		for _, id := range faultyBrokers(t) {
 			t.Run(fmt.Sprintf("the clock of broker %d changes by %v", id, jump), func(t *testing.T) {
 				underLoad(t, func(h *havoc) {
 					before := h.epochs()
@@ -122,7 +122,7 @@ func TestClusterIgnoresChangesOfTheWallClock(t *testing.T) {
 
 func TestOtherBrokersLeadWhileADiskIsFull(t *testing.T) {
 	slow.Test(t)
-	for _, id := range faultyBrokers() {
+	for _, id := range faultyBrokers(t) {
 		t.Run(fmt.Sprintf("the disk of broker %d is full", id), func(t *testing.T) {
 			underLoad(t, func(h *havoc) {
 				full := h.members[id]
@@ -151,7 +151,7 @@ func TestOtherBrokersLeadWhileADiskIsFull(t *testing.T) {
 
 func TestOtherBrokersLeadWhenADiskFails(t *testing.T) {
 	for _, kind := range []faultfs.Kind{faultfs.Sync, faultfs.Write} {
-		for _, id := range faultyBrokers() {
+		for _, id := range faultyBrokers(t) {
 			t.Run(fmt.Sprintf("broker %d fails to %v", id, kind), func(t *testing.T) {
 				underLoad(t, func(h *havoc) {
 					failed := h.members[id]

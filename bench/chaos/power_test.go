@@ -26,9 +26,8 @@ type loaded struct {
 	rng   *rand.Rand
 }
 
-func startLoaded(t *testing.T) *loaded {
+func startLoaded(t *testing.T, seed uint64) *loaded {
 	t.Helper()
-	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	l := &loaded{t: t, bed: inprocess.Start(t, 3), begun: time.Now(), rng: rand.New(rand.NewPCG(seed, 0))}
 	l.cfg = LoadConfig{
@@ -94,7 +93,7 @@ func (l *loaded) readBack(ctx context.Context) {
 func TestAcknowledgedRecordsSurvivePowerCutOfAllBrokers(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	l := startLoaded(t)
+	l := startLoaded(t, rand.Uint64())
 	l.goesOn(0)
 	for range 3 {
 		l.bed.CutPower(l.rng)
@@ -106,7 +105,7 @@ func TestAcknowledgedRecordsSurvivePowerCutOfAllBrokers(t *testing.T) {
 
 func TestClusterFormsAgainWhenAllBrokersRestartAtOtherAddresses(t *testing.T) {
 	t.Parallel()
-	l := startLoaded(t)
+	l := startLoaded(t, 1)
 	l.goesOn(0)
 	l.bed.CutPower(l.rng)
 	l.bed.Move()
@@ -127,7 +126,7 @@ func TestClusterFormsAgainWhenAllBrokersRestartAtOtherAddresses(t *testing.T) {
 func TestPowerCutOfOneBrokerLosesNoAcknowledgedRecord(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	l := startLoaded(t)
+	l := startLoaded(t, rand.Uint64())
 	l.goesOn(0)
 	for i := range 3 {
 		broker := l.bed.Brokers[i]

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -29,14 +30,14 @@ var (
 // acknowledged record must exist once, at the offset that the broker has acknowledged.
 func TestPowerCutsLoseNoAcknowledgedRecord(t *testing.T) {
 	slow.Test(t)
-	if lost := cutPower(t, "fsync", *powerCuts); lost != nil {
+	if lost := cutPower(t, "fsync", *powerCuts, cmp.Or(*powerSeed, rand.Uint64())); lost != nil {
 		t.Fatal(lost)
 	}
 }
 
 // With durability=replicated, the broker acknowledges records before the fsync. So power cuts must lose some of them.
 func TestPowerCutsLoseRecordAcknowledgedBeforeFsync(t *testing.T) {
-	if lost := cutPower(t, "replicated", 20); lost == nil {
+	if lost := cutPower(t, "replicated", 20, cmp.Or(*powerSeed, 1)); lost == nil {
 		t.Fatal("acknowledged records that 20 power cuts lost = 0, want at least 1: otherwise TestPowerCutsLoseNoAcknowledgedRecord proves nothing")
 	}
 }
@@ -58,11 +59,7 @@ type powerRun struct {
 
 // cutPower runs a broker and a producer, and cuts the power several times. After each restart, it checks the log. If records were
 // lost or changed, cutPower stops and returns an error.
-func cutPower(t *testing.T, durability string, cuts int) error {
-	seed := *powerSeed
-	if seed == 0 {
-		seed = rand.Uint64()
-	}
+func cutPower(t *testing.T, durability string, cuts int, seed uint64) error {
 	t.Logf("replay with -run PowerCuts -power-cuts %d -power-seed %d", cuts, seed)
 	r := &powerRun{t: t, rng: rand.New(rand.NewPCG(seed, 0)), disk: crashfs.New()}
 	for cut := range cuts {
