@@ -29,6 +29,7 @@ type Kind struct {
 	intact bool // whether the fault waits until the cluster can lose any broker without harm
 	loses  bool // whether a broker loses data that the other replicas must still have
 	silent bool // whether the broker may not notice that it has lost data
+	single bool // whether all other brokers must keep running, because only they remember what the broker has lost
 	// lacks() returns why a run cannot have this fault, or "" if it can. The field is nil if every run can have the fault.
 	lacks func(cfg *Config) string
 	// inject() injects the fault and ends it. When inject() returns, every process runs again.
@@ -75,6 +76,10 @@ func Kinds() []*Kind {
 		{Name: "flip", Help: "bits of a segment change while its broker is down", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: flipBits},
 		{Name: "tear", Help: "the end of a segment is lost while its broker is down", hits: oneBroker, intact: true, loses: true, silent: true, lacks: lacksCopies, inject: tearTail},
 		{Name: "wipe", Help: "a broker loses its whole directory", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: wipe},
+		{
+			Name: "restore", Help: "the directory of a broker is replaced by an older copy", hits: oneBroker,
+			intact: true, loses: true, single: true, lacks: lacksNewBrokers, inject: restoreDisk,
+		},
 		{Name: "clock", Help: "a broker restarts with a clock that is up to an hour wrong", hits: oneBroker, lacks: lacksProcesses, inject: changeClock},
 
 		{Name: "topic", Help: "a topic is deleted and created again", inject: recreateTopic},
@@ -155,6 +160,14 @@ func lacksCopies(cfg *Config) string {
 		return "with fewer than three brokers, a lost disk may lose acknowledged records"
 	}
 	return lacksProcesses(cfg)
+}
+
+// lacksNewBrokers is the value of Kind.lacks for faults that brokers of older versions do not survive.
+func lacksNewBrokers(cfg *Config) string {
+	if cfg.UpgradeFrom != "" {
+		return "brokers of older versions do not notice an older copy of their directory"
+	}
+	return lacksCopies(cfg)
 }
 
 // lacksSyncs is the value of Kind.lacks for faults that lose the unsynced writes of all brokers.

@@ -23,6 +23,8 @@ type nemesis struct {
 	killed   func()   // called after all brokers were killed at the same time
 	// The field "redundant" is true if the cluster must survive the loss of any one broker while all replicas are in sync.
 	redundant bool
+	// awaitIntact waits until the cluster survives the loss of any one broker. Its error wraps errNotIntact.
+	awaitIntact func(ctx context.Context, limit time.Duration) error
 	// committing() reports whether a client waits for the answer to a commit of its transaction.
 	committing func() bool
 	// found() reports a violation in churnTopic, the topic that the fault "topic" deletes and creates again.

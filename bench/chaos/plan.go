@@ -18,6 +18,7 @@ import (
 //   - A broker may not notice that it has lost data (Kind.silent, see tearTail). After such a fault, the next round waits until the cluster
 //     has recovered, but at most for the time healWithin.
 //   - A fault that hits all brokers is combined only with faults that hit no broker, such as an actor's panic (Kind.hits).
+//   - The same holds for a fault that needs the other brokers (Kind.single). The next round then waits, as after a silent fault.
 type Plan struct {
 	random *rand.Rand
 	kinds  []*Kind
@@ -100,7 +101,8 @@ func (p *Plan) Next() Round {
 	if p.random.IntN(3) == 0 {
 		r.Patience = between(p.random, 0, time.Second)
 	}
-	if len(r.Strikes) == 1 && r.Strikes[0].Kind.silent {
+	needsOthers := slices.ContainsFunc(r.Strikes, func(s Strike) bool { return s.Kind.single })
+	if needsOthers || len(r.Strikes) == 1 && r.Strikes[0].Kind.silent {
 		r.Patience = healWithin
 	}
 	r.Pause = between(p.random, 200*time.Millisecond, time.Second)
@@ -136,9 +138,9 @@ func (k *Kind) combines(other *Kind) bool {
 	switch {
 	case k == other, k.loses && other.loses:
 		return false
-	case k.hits == allBrokers:
+	case k.hits == allBrokers, k.single:
 		return other.hits == noBroker
-	case other.hits == allBrokers:
+	case other.hits == allBrokers, other.single:
 		return k.hits == noBroker
 	}
 	return true

@@ -61,6 +61,11 @@ func TestPlanCombinesOnlyFaultsThatClusterSurvives(t *testing.T) {
 			if len(r.Strikes) == 1 && r.Strikes[0].Kind.silent && r.Patience < healWithin {
 				t.Fatalf("plan with seed %d: round %d waits %s after the fault %v, want %s", seed, r.Number, r.Patience, names(r), healWithin)
 			}
+			restores := slices.ContainsFunc(r.Strikes, func(s Strike) bool { return s.Kind.Name == "restore" })
+			if restores && (processes > 1 || r.Patience < healWithin) {
+				t.Fatalf("plan with seed %d: round %d has the faults %v and then waits %s, want no fault of another broker, and %s",
+					seed, r.Number, names(r), r.Patience, healWithin)
+			}
 			if len(r.Strikes) > 1 {
 				together++
 			}

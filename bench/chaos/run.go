@@ -225,7 +225,7 @@ func (r *run) connectNemesis() {
 	case len(r.cfg.Running.Admin) > 0:
 		n.target = untouchable{}
 	}
-	n.redundant = r.redundant()
+	n.redundant, n.awaitIntact = r.redundant(), r.awaitIntact
 	n.found = func(format string, args ...any) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
