@@ -96,6 +96,7 @@ type RecordLimits struct {
 	Compression          string        // compression.type: "producer" keeps the compression that the producer chose
 	CompressionLevel     int           // level of Compression; 0: the codec's default
 	Compacted            bool          // every record needs a key
+	CheckCompressed      bool          // message.decompression.check.enable: validate the records of every compressed batch
 }
 
 // Partition is the state of a partition in the metadata image.

@@ -33,6 +33,6 @@ func TestWebConsolesAndRegistriesGetKafkaAnswers(t *testing.T) {
 	}
 }
 
-// The pattern "differs" matches the lines of two topic settings, which the test does not compare. Kafka does not have the setting
-// "durability". For min.insync.replicas, Kafka returns another ConfigSource than Troupe.
-var differs = regexp.MustCompile(`^setting (durability|min\.insync\.replicas):`)
+// The pattern "differs" matches the lines of three topic settings, which the test does not compare. Kafka does not have
+// the first two. For min.insync.replicas, Kafka returns another ConfigSource than Troupe.
+var differs = regexp.MustCompile(`^setting (durability|message\.decompression\.check\.enable|min\.insync\.replicas):`)

@@ -154,6 +154,8 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.Limits.MaxBatchBytes = int(number())
 	case "max.decompressed.message.bytes":
 		c.Limits.MaxDecompressedBytes = int(number())
+	case keyCheckCompressed:
+		c.Limits.CheckCompressed = yes()
 	case "message.timestamp.type":
 		c.Limits.LogAppendTime = value == "LogAppendTime"
 	case "message.timestamp.before.max.ms":

@@ -92,7 +92,7 @@ func TestEveryKeyWithAnEffectChangesTheTopicConfig(t *testing.T) {
 	other := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1",
 		"compression.type": "snappy", "message.timestamp.type": "LogAppendTime", "unclean.leader.election.enable": "true",
-		"errors.deadletterqueue.group.enable": "true",
+		"errors.deadletterqueue.group.enable": "true", "message.decompression.check.enable": "true",
 	}
 	for _, k := range TopicKeys() {
 		if k.Effect == NoEffect || slices.Contains(without, k.Name) {

@@ -30,6 +30,7 @@ const (
 	keyMinCompactionLag = "min.compaction.lag.ms"
 	keyMaxCompactionLag = "max.compaction.lag.ms"
 	keyDeadLetters      = "errors.deadletterqueue.group.enable"
+	keyCheckCompressed  = "message.decompression.check.enable"
 )
 
 const (
@@ -112,7 +113,12 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	{
 		Name: "max.decompressed.message.bytes", Type: wire.TypeInt, Default: "2147483639", Synonyms: synonym("max.decompressed.message.bytes"),
 		// Kafka: decompresses every batch. Troupe decompresses a produced batch only in the cases that Doc names.
-		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the broker decompresses the batch, because the topic is compacted or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
+		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the broker decompresses the batch, because the topic is compacted, has message.decompression.check.enable, or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
+	},
+	{
+		Name: keyCheckCompressed, Type: wire.TypeBoolean, Default: "false",
+		// Kafka: has no such key. Its topics behave as with the value true.
+		Doc: "Whether the broker decompresses every produced batch and validates its records, as Kafka does. This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
 	},
 	{
 		Name: "min.insync.replicas", Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym("min.insync.replicas"),

@@ -422,3 +422,20 @@ func TestProduceToInternalTopicIsRefusedExceptForAdminClient(t *testing.T) {
 		t.Errorf("error for the admin client = %v, want none", wire.ErrorCode(a.ErrorCode))
 	}
 }
+
+// Sarama up to 1.45.0 sends such batches.
+func TestProduceCorrectsCompressedBatchWithoutLargestTimestamp(t *testing.T) {
+	backend, orders := fakeBroker()
+	var b record.Builder
+	b.Reset(record.Snappy, 0, false)
+	b.Append(1000, nil, []byte("first"), nil)
+	b.Append(1005, nil, []byte("second"), nil)
+	batch := b.Finish(wire.NoProducer, -1, -1)
+	copy(batch[record.MaxTimestampAt:], slices.Repeat([]byte{0xff}, 8))
+	record.SetProducer(batch, wire.NoProducer, -1, -1) // updates the checksum
+	wantCode(t, "Produce", produced(t, start(t, backend).dial(t).ask(produceOf(8, orders, -1, batch))).ErrorCode, wire.None)
+	stored := backend.stored(orders.ID, 0)
+	if h, err := record.ParseHeader(stored); err != nil || h.MaxTimestamp != 1005 || !record.VerifyCRC(stored) {
+		t.Errorf("stored header = %+v, %v; want the largest timestamp 1005 and a valid checksum", h, err)
+	}
+}

@@ -215,6 +215,25 @@ func TestProduceRefusesInvalidBatch(t *testing.T) {
 	}
 }
 
+func TestProduceCorrectsCompressedBatchWithoutLargestTimestamp(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
+		id := b.CreateTopic("t", 1)
+		var builder record.Builder
+		builder.Reset(record.Snappy, 0, false)
+		builder.Append(1000, nil, []byte("first"), nil)
+		builder.Append(1005, nil, []byte("second"), nil)
+		sent := builder.Finish(wire.NoProducer, -1, -1)
+		copy(sent[record.MaxTimestampAt:], bytes.Repeat([]byte{0xff}, 8))
+		record.SetProducer(sent, wire.NoProducer, -1, -1) // updates the checksum
+		p := connect().greet()
+		p.ask(wire.KindProduce, produceTo(id), new(wire.ProduceReply), sent...)
+		stored := p.ask(wire.KindFetch, fetchOf(id, 0, 0), new(wire.FetchReply)).Payload
+		if h, err := record.ParseHeader(stored); err != nil || h.MaxTimestamp != 1005 || !record.VerifyCRC(stored) {
+			t.Errorf("stored header = %+v, %v; want the largest timestamp 1005 and a valid checksum", h, err)
+		}
+	})
+}
+
 func TestProduceRefusesUnknownPartitionOrInvalidAcks(t *testing.T) {
 	bubble(t, nil, func(t *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
 		id := b.CreateTopic("t", 1)

@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -78,12 +79,12 @@ var (
 // Check may change the bytes in place: it sets the timestamp if the topic uses LogAppendTime, and corrects a wrong largest
 // timestamp. If the topic has another codec than the batch, Check returns a recompressed copy.
 //
-// Check reads all records of an uncompressed batch. It decompresses a batch only if the topic is compacted or has another codec. Of all
-// other compressed batches, it checks only the header and the checksum. If the records of such a batch are malformed, although the
-// checksum is valid, only consumers find the error.
+// Check reads all records of an uncompressed batch. It decompresses a batch only if the topic requires it, or if the
+// header is implausible: see needsRecords and implausible. Of all other compressed batches, it checks only the header and
+// the checksum. If the records of such a batch are malformed, although the checksum is valid, only consumers find the error.
 //
-// Kafka: decompresses every batch, and so checks all timestamps. Troupe checks only the first and the largest timestamp
-// of a batch that it does not decompress.
+// Kafka: decompresses every batch, and so checks all timestamps. Troupe does so if limits.CheckCompressed is set.
+// Otherwise it checks only the first and the largest timestamp of a batch that it does not decompress.
 func Check(batches []byte, limits *wire.RecordLimits, nowMillis int64) (Checked, error) {
 	h, batch, err := onlyBatch(batches, limits)
 	if err != nil {
@@ -106,8 +107,13 @@ func Check(batches []byte, limits *wire.RecordLimits, nowMillis int64) (Checked,
 	walked := true
 	switch {
 	case h.Codec() == None:
-	case recode || limits.Compacted:
+	case needsRecords(limits, recode) || implausible(&h, limits):
 		memory, err := decompress(h.Codec(), records, maxDecompressed(len(records), limits))
+		if errors.Is(err, ErrDecompressed) && !needsRecords(limits, recode) && !tooManyRecords(&h) {
+			// The topic would accept this batch with a right header. Clients that send the wrong one cannot split a batch.
+			h.MaxTimestamp, walked = max(h.BaseTimestamp, nowMillis), false
+			break
+		}
 		if err != nil {
 			return Checked{}, err
 		}
@@ -137,6 +143,23 @@ func Check(batches []byte, limits *wire.RecordLimits, nowMillis int64) (Checked,
 	return checked(batch, recode, &w, limits.LogAppendTime, nowMillis), nil
 }
 
+// needsRecords reports whether a topic needs the records of every compressed batch. recode says whether the topic has
+// another codec than the batch.
+func needsRecords(limits *wire.RecordLimits, recode bool) bool {
+	return recode || limits.Compacted || limits.CheckCompressed
+}
+
+// implausible reports whether the header of a compressed batch alone shows that it probably contradicts the records.
+// Retention and searches by time rely on the largest timestamp, and offsets rely on the count.
+func implausible(h *Header, limits *wire.RecordLimits) bool {
+	return h.UnderstatesTime() && !limits.LogAppendTime || tooManyRecords(h)
+}
+
+// tooManyRecords reports whether a compressed batch counts more records than fit into it at the best compression ratio.
+func tooManyRecords(h *Header) bool {
+	return int64(h.Count)*minRecordBytes > int64(h.Size()-HeaderBytes)*bestRatio
+}
+
 // CheckWithin calls Check. If the batch must be decompressed, CheckWithin first waits until the budget has memory for the
 // records.
 func CheckWithin(work *wire.Budget, batches []byte, limits *wire.RecordLimits, nowMillis int64) (Checked, error) {
@@ -155,7 +178,7 @@ func memoryForCheck(batches []byte, limits *wire.RecordLimits) int64 {
 	if err != nil || h.Codec() == None {
 		return 0
 	}
-	if _, recode, err := targetCodec(&h, limits); err != nil || !recode && !limits.Compacted {
+	if _, recode, err := targetCodec(&h, limits); err != nil || !needsRecords(limits, recode) && !implausible(&h, limits) {
 		return 0
 	}
 	return int64(maxDecompressed(len(batches), limits))
@@ -230,7 +253,8 @@ func (w *walk) limitTimestamps(limits *wire.RecordLimits, nowMillis int64) {
 // batchTimestamps checks the first and the largest timestamp of a batch that is not decompressed.
 func (w *walk) batchTimestamps(h *Header) error {
 	w.maxTimestamp = h.MaxTimestamp
-	if h.MaxTimestamp > w.newest || h.BaseTimestamp < w.oldest && h.BaseTimestamp != NoTimestamp {
+	tooOld := func(timestamp int64) bool { return timestamp < w.oldest && timestamp != NoTimestamp }
+	if h.MaxTimestamp > w.newest || tooOld(h.BaseTimestamp) || tooOld(h.MaxTimestamp) {
 		return errTimestampRange
 	}
 	return nil

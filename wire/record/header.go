@@ -105,6 +105,12 @@ func (h *Header) LogAppendTime() bool { return h.Attributes&AttributeLogAppendTi
 // batch.
 func (h *Header) HasDeleteHorizon() bool { return h.Attributes&AttributeDeleteHorizon != 0 }
 
+// UnderstatesTime reports whether the largest timestamp in the header is below the base timestamp, which clients take
+// from the first record. Sarama up to 1.45.0 sends such headers, with the largest timestamp -1.
+func (h *Header) UnderstatesTime() bool {
+	return h.MaxTimestamp < h.BaseTimestamp && !h.LogAppendTime() && !h.HasDeleteHorizon()
+}
+
 // HasProducer reports whether the batch comes from an idempotent producer.
 func (h *Header) HasProducer() bool { return h.Producer > wire.NoProducer }
 

@@ -3,8 +3,10 @@ package record
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -44,6 +46,42 @@ func BenchmarkCheck(b *testing.B) {
 				}
 			}
 			perRecord(b, records)
+		})
+	}
+}
+
+// BenchmarkCheckCompressed measures the cost of message.decompression.check.enable. The batch has 16 KiB of JSON records
+// before compression. Each iteration checks it with and without the setting; "on/off" is the ratio of the two times.
+func BenchmarkCheckCompressed(b *testing.B) {
+	const repeats = 100 // checks between two readings of the clock
+	on := with(func(l *wire.RecordLimits) { l.CheckCompressed = true })
+	for codec := Gzip; codec <= Zstd; codec++ {
+		var builder Builder
+		builder.Reset(codec, 0, false)
+		for rng := rand.New(rand.NewPCG(1, 2)); builder.Len() < 16<<10; {
+			builder.Append(now, nil, fmt.Appendf(nil, `{"order":%d,"customer":"c-%06d","item":"%x","status":"shipped","cents":%d}`,
+				rng.Uint32(), rng.IntN(1e6), rng.Uint64(), rng.IntN(1e5)), nil)
+		}
+		size, batch := builder.Len(), builder.Finish(7, 0, 0)
+		b.Run("codec="+codec.String(), func(b *testing.B) {
+			var took [2]time.Duration
+			for b.Loop() {
+				for i, limits := range []*wire.RecordLimits{defaultLimits, on} {
+					began := time.Now()
+					for range repeats {
+						if _, err := Check(batch, limits, now); err != nil {
+							b.Fatal(err)
+						}
+					}
+					took[i] += time.Since(began)
+				}
+			}
+			checks := float64(b.N * repeats)
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(float64(took[0])/checks, "off-ns/batch")
+			b.ReportMetric(float64(took[1])/checks, "on-ns/batch")
+			b.ReportMetric(float64(took[1])/float64(took[0]), "on/off")
+			b.ReportMetric(checks*float64(size)/1e6/took[1].Seconds(), "on-MB/s")
 		})
 	}
 }
