@@ -28,6 +28,28 @@ func (l *Log) Epochs() []EpochStart {
 func (l *Log) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+	return l.epochEnd(epoch)
+}
+
+// EpochEndForConsumer is like EpochEnd, but also knows the end of an epoch that is older than all epochs of the log. As
+// in Kafka, such an epoch ends where the first epoch begins, or at the end of a log without epochs. So a consumer that
+// has read all deleted records continues at the log start.
+//
+// Replication must not use this result: the log cannot confirm that a follower's records of such an epoch are its own.
+func (l *Log) EpochEndForConsumer(epoch wire.LeaderEpoch) wire.EpochEnd {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	switch end := l.epochEnd(epoch); {
+	case end.LeaderEpoch != wire.NoEpoch || epoch < 0:
+		return end
+	case len(l.epochs) == 0:
+		return wire.EpochEnd{LeaderEpoch: epoch, EndOffset: l.EndOffset()}
+	}
+	return wire.EpochEnd{LeaderEpoch: epoch, EndOffset: l.epochs[0].StartOffset}
+}
+
+// epochEnd implements EpochEnd. The caller holds the mutex.
+func (l *Log) epochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 	i := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].LeaderEpoch > epoch })
 	switch {
 	case i == 0:

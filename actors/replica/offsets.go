@@ -86,7 +86,7 @@ func (ps *Partitions) OffsetForEpoch(q *wire.OffsetForEpoch) wire.OffsetForEpoch
 	if q.LeaderEpoch > view.LeaderEpoch || q.LeaderEpoch < 0 {
 		return wire.OffsetForEpochReply{End: none}
 	}
-	return wire.OffsetForEpochReply{End: view.Log.EpochEnd(q.LeaderEpoch)}
+	return wire.OffsetForEpochReply{End: view.Log.EpochEndForConsumer(q.LeaderEpoch)}
 }
 
 // AppendTimes returns the times at which the records at the queried offsets were appended to this broker's logs. It

@@ -101,8 +101,8 @@ func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 		Aborted: noneAborted(f.Isolation),
 	}
 	if f.LastFetchedEpoch != wire.NoEpoch {
-		end := view.Log.EpochEnd(f.LastFetchedEpoch)
-		if end.LeaderEpoch == wire.NoEpoch { // the client's last record has an older leader epoch than all records in the log
+		end := view.Log.EpochEndForConsumer(f.LastFetchedEpoch)
+		if end.LeaderEpoch == wire.NoEpoch { // the client has sent a negative epoch
 			fetched.Err = wire.OffsetOutOfRange
 			return fetched
 		}
@@ -260,7 +260,7 @@ func (ps *Partitions) fetchFollowed(f *wire.Fetch, view *FollowerView) wire.Fetc
 
 // agrees() returns whether the client's last record may be in this log.
 func agrees(log *storage.Log, f *wire.Fetch) bool {
-	end := log.EpochEnd(f.LastFetchedEpoch)
+	end := log.EpochEndForConsumer(f.LastFetchedEpoch)
 	return end.LeaderEpoch == f.LastFetchedEpoch && end.EndOffset >= f.FetchOffset
 }
 
