@@ -114,8 +114,8 @@ func (l *Log) RetentionDue(now time.Time, highWatermark wire.Offset) bool {
 	return n > 0
 }
 
-// countDue returns how many of the oldest segments exceed the topic's retention. It verifies their time indexes, which may
-// take long. So RetentionDue counts them all, and the appender need not wait in ApplyRetention.
+// countDue returns how many of the oldest segments exceed the topic's retention. It may have to read their headers, which
+// takes long. So RetentionDue counts them all, and the appender need not wait in ApplyRetention.
 func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err error) {
 	for size := l.Size(); ; n++ {
 		segmentSize, due, err := l.exceedsRetention(n, size, now, highWatermark)
@@ -153,11 +153,15 @@ func (l *Log) expired(s *segment, cfg *LogConfig, now time.Time) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	newest := largest.timestamp
-	if newest < 0 {
-		newest = l.modifiedMillis(s)
+	old := func(millis int64) bool { return now.UnixMilli()-millis > cfg.RetentionAge.Milliseconds() }
+	switch {
+	case largest.timestamp >= 0 && !old(largest.timestamp):
+		return false, nil
+	case old(l.modifiedMillis(s)):
+		return true, nil
 	}
-	return now.UnixMilli()-newest > cfg.RetentionAge.Milliseconds(), nil
+	untimed, err := l.hasUntimed(s)
+	return err == nil && !untimed, err
 }
 
 // ApplyRetention removes the oldest segments that exceed the topic's retention, but none with records at or above the

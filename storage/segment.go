@@ -82,6 +82,9 @@ type segment struct {
 	hasFirst       bool // firstTimestamp is known
 	// modified is the time of the last write, ms. Retention uses it for records without timestamps.
 	modified int64
+	// untimed says whether a batch in the first timesKnown bytes lacks a largest timestamp: see retention_untimed.go.
+	untimed    bool
+	timesKnown int64
 	// truncatedAt is the position where a truncation ended the segment, 0 if the whole segment was removed, and
 	// math.MaxInt64 if the segment was never truncated. A reader that began before the truncation may find invalid
 	// bytes after this position. They are not damage.
