@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 func TestShareGroupReadsCommittedTransactions(t *testing.T) {
@@ -95,6 +96,59 @@ func TestShareFetchEndsWhenItsTopicIsDeleted(t *testing.T) {
 		}
 		if err := fetch(); !errors.Is(err, wire.UnknownTopicID) && !errors.Is(err, wire.UnknownTopicOrPartition) {
 			t.Errorf("fetch from a deleted topic = %v, want UNKNOWN_TOPIC_ID or UNKNOWN_TOPIC_OR_PARTITION", err)
+		}
+	})
+}
+
+func TestShareFetchForNoRecordsLeavesTheBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, crashfs.New())
+		defer c.end()
+		topic := c.topic("jobs", 1)
+		c.fromStart("workers")
+		var r replies
+		c.produce(&r, 1, topic, wire.AcksAll, recordsOf(10, wire.NoProducer, 0))
+		a := joinShare(t, "workers", "a", always(&c))
+		for _, records := range []int{0, -1} {
+			got := c.ShareFetch(t.Context(), &wire.ShareFetch{ShareKey: a.key, Member: a.member, Records: records, Exact: true, MaxBytes: 1 << 20})
+			if got.Err != nil || len(got.Acquired) > 0 {
+				t.Errorf("fetch of %d records = %+v, want neither records nor an error", records, got)
+			}
+		}
+		wantTaken(t, "records of the next fetch", a.take(10), 1, 0, 9)
+	})
+}
+
+// withKeys returns a compressed batch of an idempotent producer, with a record for each key.
+func withKeys(producer wire.ProducerID, keys ...string) []byte {
+	var b record.Builder
+	b.Reset(record.Snappy, 0, false)
+	for _, key := range keys {
+		b.Append(time.Now().UnixMilli(), []byte(key), []byte("value"), nil)
+	}
+	return b.Finish(producer, 0, 0)
+}
+
+// librdkafka does not acknowledge the offsets of an answer in which it has acquired no record. They would stay locked.
+func TestShareFetchNeverAcquiresOnlyCompactedOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, crashfs.New())
+		defer c.end()
+		topic := c.topic("jobs", 1, "cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0")
+		c.fromStart("workers")
+		var r replies
+		c.produce(&r, 0, topic, wire.AcksAll, withKeys(1, "a", "b"))                // stays without records, for its producer
+		c.produce(&r, 1, topic, wire.AcksAll, withKeys(2, "a", "b", "c", "a", "b")) // only offset 4 stays
+		c.produce(&r, 2, topic, wire.AcksAll, withKeys(3, "a", "b"))
+		time.Sleep(2 * time.Second) // virtual time; the next batch begins a new segment
+		c.produce(&r, 3, topic, wire.AcksAll, withKeys(4, "d"))
+		time.Sleep(time.Minute) // virtual time
+		if cleaned := c.partitions.Find(topic, 0).Log().CleanedOffset(); cleaned != 9 {
+			t.Fatalf("cleaned offset = %d, want 9", cleaned)
+		}
+		a := joinShare(t, "workers", "a", always(&c))
+		for _, want := range []wire.Offset{4, 7, 8, 9} {
+			wantTaken(t, "next record", a.take(1), 1, want, want)
 		}
 	})
 }

@@ -340,7 +340,7 @@ func TestPauseBetweenDeliveriesGrows(t *testing.T) {
 // record has no header.
 func recordsDue(times ...[]byte) []byte {
 	var b record.Builder
-	b.Reset(record.Zstd, 0, false)
+	b.Reset(record.Snappy, 0, false) // not zstd: its pooled encoders have channels, which belong to one synctest bubble
 	for _, due := range times {
 		var headers []record.RecordHeader
 		if due != nil {
@@ -384,6 +384,43 @@ func TestRecordWaitsForTheTimeInItsHeader(t *testing.T) {
 			t.Errorf("a delayed record in a batch of its own came after %v, want 20 s", took)
 		}
 	})
+}
+
+// The stored state of the group has only the later record. The window that the leader opens from this state reaches beyond
+// the delayed records, although the leader has not read their headers yet.
+func TestRecordStillWaitsAfterStateIsReadAgain(t *testing.T) {
+	for _, cause := range []string{"restart", "idle group"} {
+		t.Run(cause, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				disk := crashfs.New()
+				c := start(t, disk)
+				defer func() { c.end() }()
+				topic := c.topic("jobs", 1)
+				c.fromStart("workers")
+				c.configureGroup("workers", "share.delivery.time.header", "due")
+				due := time.Now().Add(2 * time.Hour)
+				var r replies
+				for slot, header := range [][]byte{strconv.AppendInt(nil, due.UnixMilli(), 10), nil} {
+					c.produce(&r, slot, topic, wire.AcksAll, recordsDue(header))
+					c.produce(&r, slot, topic, wire.AcksAll, recordsDue(header))
+				}
+				a := joinShare(t, "workers", "a", always(&c))
+				wantTaken(t, "records that are not delayed", a.take(10), 1, 2, 3)
+				a.mustAcknowledge(wire.AcknowledgeAccept, 2, 3)
+				if cause == "restart" {
+					c.end()
+					c = start(t, disk)
+				} else {
+					time.Sleep(time.Hour) // virtual time; the leader removes the window
+				}
+				if early := a.take(1); len(early) > 0 {
+					t.Fatalf("records %v before they are due = %v, want none", time.Until(due), early)
+				}
+				time.Sleep(time.Until(due)) // virtual time
+				wantTaken(t, "records that are due", a.take(10), 1, 0, 1)
+			})
+		})
+	}
 }
 
 func TestShareGroupReadsOldRecordsAfterReset(t *testing.T) {

@@ -28,38 +28,17 @@ func (d *shareDelays) find(read *shareRead) {
 		return
 	}
 	for i, b := range read.batches {
-		if b.Skip || b.Last < d.known {
-			continue
+		if !b.Skip && b.Last >= d.known {
+			read.withBatch(i, d.memory, func(batch []byte) { d.findIn(read, batch) })
 		}
-		end := read.records.Length
-		if i+1 < len(read.starts) {
-			end = read.starts[i+1]
-		}
-		part := read.records
-		part.Position, part.Length = part.Position+int64(read.starts[i]), end-read.starts[i]
-		d.findIn(read, &part)
 	}
 }
 
 // findIn searches one batch.
-func (d *shareDelays) findIn(read *shareRead, batch *wire.Records) {
-	buffer := wire.NewBuffer(batch.Length)
-	defer buffer.Release()
-	if batch.ReadInto(buffer.Bytes) != nil {
-		return
-	}
-	h, err := record.ParseHeader(buffer.Bytes)
-	if err != nil {
-		return
-	}
-	claim, ok := d.memory.Claim(expandedBytes(&h))
-	if !ok { // the broker is stopping
-		return
-	}
-	defer claim.Give()
+func (d *shareDelays) findIn(read *shareRead, batch []byte) {
 	var reader record.Reader
 	defer reader.Close()
-	if reader.Reset(buffer.Bytes, record.DefaultMaxDecompressed) != nil || !reader.Contains([]byte(d.header)) {
+	if reader.Reset(batch, record.DefaultMaxDecompressed) != nil || !reader.Contains([]byte(d.header)) {
 		return
 	}
 	for rec := (record.Record{}); reader.Next(&rec); {

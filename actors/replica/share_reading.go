@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"io"
+	"math"
 
 	"github.com/troupe-mq/troupe/cluster/share"
 	"github.com/troupe-mq/troupe/storage"
@@ -11,7 +12,7 @@ import (
 )
 
 // This file finds the record batches from which the members of a share group can acquire records. It reads only the headers of the
-// batches. The records go from the file to the socket, as in other fetches.
+// batches, unless compaction has removed records. The records go from the file to the socket, as in other fetches.
 
 // shareRead is a part of the log that was read for a ShareFetch.
 type shareRead struct {
@@ -22,7 +23,8 @@ type shareRead struct {
 	records wire.Records
 	batches []share.Batch
 	delayed []share.Delay
-	starts  []int // byte position of each batch in the field "records"
+	starts  []int  // byte position of each batch in the field "records"
+	thinned []bool // for each batch, whether compaction has removed some of its records
 	err     error
 }
 
@@ -42,7 +44,11 @@ func (read *shareRead) read(log *storage.Log, isolation wire.IsolationLevel) {
 	} else {
 		read.records, read.err = log.Read(read.from, read.limit, most, true)
 	}
-	if read.err != nil || read.records.Length == 0 {
+	if read.err != nil {
+		return
+	}
+	if read.records.Length == 0 { // compaction has removed all records up to the limit
+		read.batches = []share.Batch{{First: read.from, Last: read.limit - 1, Skip: true}}
 		return
 	}
 	sources, err := read.scan()
@@ -82,7 +88,8 @@ func (read *shareRead) scan() ([]share.Source, error) {
 		if at+h.Size() > r.Length {
 			break
 		}
-		read.batches = append(read.batches, share.Batch{First: h.BaseOffset, Last: h.LastOffset()})
+		read.batches = append(read.batches, share.Batch{First: h.BaseOffset, Last: h.LastOffset(), Skip: h.Count == 0})
+		read.thinned = append(read.thinned, h.Count <= h.LastOffsetDelta)
 		read.starts = append(read.starts, at)
 		sources = append(sources, share.Source{Producer: h.Producer, Transactional: h.Transactional(), Marker: h.Control()})
 		found += int(h.NextOffset() - max(h.BaseOffset, read.from))
@@ -90,6 +97,49 @@ func (read *shareRead) scan() ([]share.Source, error) {
 	}
 	r.Length = at
 	return sources, nil
+}
+
+// skipCompacted makes the first batch that the group gets begin with a record that compaction has kept. Otherwise a member
+// could acquire only offsets without records. librdkafka does not acknowledge those, so they would stay locked.
+// skipCompacted may wait for the disk.
+func (read *shareRead) skipCompacted(memory *wire.Budget) {
+	for i := 0; read.err == nil && i < len(read.batches); i++ {
+		b := &read.batches[i]
+		if !b.Skip && read.thinned[i] {
+			read.withBatch(i, memory, func(batch []byte) {
+				first, found, err := record.FirstAtOrAfter(batch, read.from, math.MinInt64, record.DefaultMaxDecompressed)
+				if err == nil {
+					b.First, b.Skip = max(b.First, first.Offset), !found
+				}
+			})
+		}
+		if !b.Skip {
+			return
+		}
+	}
+}
+
+// withBatch calls use with the bytes of the i-th batch, once there is memory to decompress them. If the batch cannot be
+// read, withBatch does nothing: the member gets the batch, and finds the error.
+func (read *shareRead) withBatch(i int, memory *wire.Budget, use func(batch []byte)) {
+	part := read.records
+	if i+1 < len(read.starts) {
+		part.Length = read.starts[i+1]
+	}
+	part.Position, part.Length = part.Position+int64(read.starts[i]), part.Length-read.starts[i]
+	buffer := wire.NewBuffer(part.Length)
+	defer buffer.Release()
+	if part.ReadInto(buffer.Bytes) != nil {
+		return
+	}
+	h, err := record.ParseHeader(buffer.Bytes)
+	if err != nil {
+		return
+	}
+	if claim, ok := memory.Claim(expandedBytes(&h)); ok { // otherwise the broker is stopping
+		defer claim.Give()
+		use(buffer.Bytes)
+	}
 }
 
 // cut() returns read.records without the batches before the first acquired record and after the last one. The caller owns the result, and

@@ -141,6 +141,10 @@ func (r *replicaActor) onShareFetch(f *shareFetch) {
 		f.reply <- wire.ShareFetched{Err: errUnconfirmed, Leader: wire.NoHint}
 		return
 	}
+	if f.Records <= 0 { // such a request must not wait in shareWindow.parking, where it would be woken instead of another
+		f.reply <- wire.ShareFetched{Leader: wire.NoHint}
+		return
+	}
 	w := r.shares[f.Group]
 	if w == nil {
 		if len(r.shares) >= maxShareWindows {
@@ -258,9 +262,10 @@ func (r *replicaActor) serveShare(w *shareWindow) {
 		w.reading = true
 		read := &shareRead{window: w, fetch: w.queue[0], from: from, limit: limit}
 		log, isolation, self, send := r.log, w.config.isolation, r.self, r.sys.Send
-		delays := shareDelays{header: w.config.delay, known: w.rules.Figures().End, now: r.sys.Now(), memory: r.partitions.Memory.Work}
+		delays := shareDelays{header: w.config.delay, known: w.rules.DelaysKnown(), now: r.sys.Now(), memory: r.partitions.Memory.Work}
 		r.sys.Go(func() {
 			read.read(log, isolation)
+			read.skipCompacted(delays.memory)
 			delays.find(read)
 			send(self, read)
 		})
@@ -299,9 +304,6 @@ func (r *replicaActor) onShareRead(read *shareRead) {
 	case read.err != nil:
 		read.fetch.reply <- wire.ShareFetched{Err: read.err, Leader: wire.NoHint}
 	default:
-		if len(read.batches) == 0 { // compaction has removed all records up to the limit
-			read.batches = []share.Batch{{First: read.from, Last: read.limit - 1, Skip: true}}
-		}
 		r.lastShareCall++
 		w.calls[r.lastShareCall] = shareCall{read: read}
 		w.rules.Acquire(&share.Fetch{

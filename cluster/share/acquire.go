@@ -30,7 +30,8 @@ type Fetch struct {
 // Batch is a record batch of the log.
 type Batch struct {
 	First, Last wire.Offset // both inclusive
-	// Skip marks a batch that the group does not get: a transaction marker, or a batch of an aborted transaction.
+	// Skip marks a batch that the group does not get: a transaction marker, a batch of an aborted transaction, or a batch
+	// whose records compaction has removed.
 	Skip bool
 }
 
@@ -114,6 +115,7 @@ func (a *acquisition) take(first, end wire.Offset) bool {
 	if !a.Exact {
 		room = max(room, maxBatch)
 	}
+	batchEnd := end
 	if end > a.end {
 		if a.ranges.spans() >= maxSpans {
 			return false
@@ -126,10 +128,11 @@ func (a *acquisition) take(first, end wire.Offset) bool {
 		a.extend(end)
 	}
 	a.delay(first, end)
+	a.examined = max(a.examined, end)
 	for begun := first; room > 0; {
 		s, found := a.ranges.available(first, a.now)
 		if !found || s.first >= end {
-			return true
+			return end == batchEnd // a later batch would add the rest of this one to the window without its delays
 		}
 		s = s.within(first, min(end, s.first+wire.Offset(room)))
 		first = s.end

@@ -124,6 +124,19 @@ func TestExactFetchPassesDelayedRecordsAtOnce(t *testing.T) {
 	check(t, "fetch after the delay has ended", b.fetch("a", 1, exact), "0-0:1")
 }
 
+// The window grows by at most maxBatch records for each batch.
+func TestDelayHoldsBackAllRecordsOfHugeBatch(t *testing.T) {
+	const huge = maxBatch + 5
+	b := newBench(t, nil)
+	b.batches, b.limit = []Batch{{First: 0, Last: huge - 1}, {First: huge, Last: huge}}, huge+1
+	later := func(f *Fetch) { f.Delayed = []Delay{{First: 0, Last: huge - 1, Until: began.Add(time.Minute)}} }
+	b.fetch("a", 10, later)
+	if from, _ := b.Next(b.now); from < b.Figures().End {
+		t.Errorf("record %d is available before its delay has ended", from)
+	}
+	check(t, "next fetch", b.fetch("a", 10, later), fmt.Sprintf("%d-%[1]d:1", huge))
+}
+
 func TestPauseGrowsWithEachFailedDelivery(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.Pause, c.MaxPause = time.Second, 3*time.Second })
 	b.limit = 10

@@ -29,6 +29,6 @@ func SkipAborted(batches []Batch, sources []Source, aborted []wire.AbortedTransa
 		if sources[i].Marker {
 			delete(open, sources[i].Producer)
 		}
-		batches[i].Skip = sources[i].Marker || sources[i].Transactional && open[sources[i].Producer]
+		batches[i].Skip = batches[i].Skip || sources[i].Marker || sources[i].Transactional && open[sources[i].Producer]
 	}
 }

@@ -33,6 +33,7 @@ type Window struct {
 	counts     [wire.ShareArchived + 1]int // number of records by state
 	again      int                         // number of unprocessed records that a member has had before
 	dead       int                         // number of records that were rejected, or have reached the limit of deliveries, since Open
+	examined   wire.Offset                 // see DelaysKnown
 
 	next    changes  // changes that the next write will contain
 	current *changes // changes in the write that is under way; nil if there is none
@@ -125,6 +126,11 @@ func (w *Window) Next(now time.Time) (wire.Offset, bool) {
 	}
 	return w.end, w.ranges.spans() < maxSpans
 }
+
+// DelaysKnown returns the offset below which the window knows all delays. Fetch.Delayed must list the delayed records
+// from there on. The offset can be below the end of the window: the stored state has no delays, so a window that was just
+// opened can have delayed records between the processed ones.
+func (w *Window) DelaysKnown() wire.Offset { return w.examined }
 
 // DropBelow drops the records below the log start offset: the log no longer has them.
 func (w *Window) DropBelow(logStart wire.Offset) {

@@ -268,6 +268,44 @@ func TestQueueConsumerReportsEndOfFailureInRevokedPartition(t *testing.T) {
 	})
 }
 
+// slowFetches is a broker whose answers to fetches arrive after those to acknowledgements.
+type slowFetches struct{ *nativetest.Broker }
+
+func (b slowFetches) ShareFetch(ctx context.Context, q *wire.ShareFetch) wire.ShareFetched {
+	time.Sleep(time.Millisecond) // virtual time
+	return b.Broker.ShareFetch(ctx, q)
+}
+
+func TestQueueConsumerServesPartitionsInTurn(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network, b *nativetest.Broker) {
+		const partitions, calls = 2, 20
+		b.CreateTopic("t", partitions)
+		slow := slowFetches{b}
+		n.servers["b1:9092"] = native.New(native.DefaultConfig(), slow, slow, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
+		c, _ := n.clientWithRetries()
+		p := newProducer(t, c)
+		for i := range 10 * calls {
+			if _, err := p.ProduceSync(t.Context(), client.Record{Topic: "t", Key: fmt.Append(nil, i)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var served [partitions]int
+		err := must(c.NewQueueConsumer("workers", client.Topics("t"))).Run(ctx, func(_ context.Context, d client.Delivery) error {
+			time.Sleep(time.Second) // virtual time; so the member fetches one record at a time
+			if served[d.Partition]++; served[0]+served[1] == calls {
+				stop()
+			}
+			return nil
+		})
+		closeAll(t, p, c)
+		if err != nil || served != [partitions]int{calls / 2, calls / 2} {
+			t.Errorf("Run = %v, records of each partition = %v, want no error and %d of each", err, served, calls/2)
+		}
+	})
+}
+
 func TestQueueConsumerEndsWithItsClient(t *testing.T) {
 	_, c := jobs(t, "a")
 	q, err := c.NewQueueConsumer("workers", client.Topics("jobs"))

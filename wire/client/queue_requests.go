@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,9 +90,7 @@ func (r *queueRun) fetch(at time.Time) (next time.Time) {
 		}
 	}
 	leaders := make(map[string][]*queuePartition)
-	r.turn = (r.turn + 1) % len(r.assigned)
-	for i := range r.assigned {
-		id := r.assigned[(r.turn+i)%len(r.assigned)]
+	for _, id := range r.assigned {
 		name, known := names[id.topic]
 		if !known {
 			r.client.refresh.request()
@@ -123,6 +122,7 @@ func (r *queueRun) fetch(at time.Time) (next time.Time) {
 
 func (r *queueRun) fetchFrom(addr string, parts []*queuePartition, room int) {
 	r.fetching[addr] = true
+	slices.SortStableFunc(parts, func(a, b *queuePartition) int { return cmp.Compare(a.turn, b.turn) })
 	q := &wire.ShareFetchRequest{
 		Group: r.group, Member: r.member, MaxWait: r.cfg.Consumer.MaxWait, Records: room, MaxBytes: r.cfg.Consumer.MaxPartitionBytes,
 	}
@@ -182,10 +182,20 @@ func (r *queueRun) fetched(parts []*queuePartition, reply *wire.ShareFetchReply,
 			r.failed(p, got.Err, got.Leader)
 			continue
 		}
+		r.served(parts[:got.Index+1])
 		p.failures = 0
 		r.reportRetry(p, nil)
 		r.addRecords(p, got.Acquired, records[:got.Length:got.Length])
 		records = records[got.Length:]
+	}
+}
+
+// served moves partitions to the end of the queue. A leader returns the records of the first partition that has some, so
+// the next fetch must begin after that partition.
+func (r *queueRun) served(parts []*queuePartition) {
+	for _, p := range parts {
+		r.turn++
+		p.turn = r.turn
 	}
 }
 

@@ -31,7 +31,7 @@ type queueRun struct {
 
 	parts    map[partitionID]*queuePartition // partitions that the group has assigned, or whose records this member still has
 	assigned []partitionID
-	turn     int             // index in assigned of the partition that comes first in the next fetch
+	turn     uint64          // highest queuePartition.turn
 	fetching map[string]bool // by the address of the leader
 	waiting  []*queueRecord  // records that no worker has begun
 	working  int             // number of workers
@@ -56,6 +56,7 @@ type queuePartition struct {
 	renew    bool                       // the next request must renew the locks of all held records
 	retryAt  time.Time                  // end of the pause after a failure
 	failures int                        // number of failed fetches in a row
+	turn     uint64                     // position in the queue of partitions; a fetch begins with the lowest
 
 	failureReported bool // OnRetry was called with a failure, but not yet with nil
 }

@@ -32,7 +32,7 @@ type shareFetching struct {
 	*shareRequest
 
 	q      *kmsg.ShareFetchRequest
-	parts  []wire.TopicPartition // partitions of the session; each request begins with another partition, so that all get their turn
+	parts  []wire.TopicPartition // partitions of the session, in the order in which they are asked for records
 	reader wire.ShareReader
 	bytes  int // size of the records in the answer
 }
@@ -100,8 +100,7 @@ func (f *shareFetching) open() error {
 		return err
 	}
 	if f.epoch != shareSessionCloses && !f.renews && len(session) > 0 && f.q.MaxRecords > 0 && f.q.MaxBytes > 0 && !f.conn.exceedsQuota(&f.q.MaxBytes) {
-		first := int(f.epoch) % len(session)
-		f.parts = append(session[first:], session[:first]...)
+		f.parts = session
 	}
 	for i := range f.q.Topics {
 		for j := range f.q.Topics[i].Partitions {
@@ -139,6 +138,9 @@ func (f *shareFetching) fetch() {
 		o := f.outcome(f.parts[r.Index])
 		o.fetched, o.isResult = r.ShareFetched, true
 		f.bytes += r.Records.Length
+		if r.Err == nil {
+			c.server.shares.served(f.member, f.parts[r.Index])
+		}
 	}
 }
 

@@ -31,6 +31,7 @@ type shareMember struct {
 type shareSession struct {
 	owner *conn // the connection that has opened the session
 	epoch int32 // epoch of the next request
+	// parts has the partitions in the order in which the next ShareFetch asks them for records.
 	parts []wire.TopicPartition
 }
 
@@ -71,6 +72,17 @@ func (s *shareSessions) next(of shareMember, c *conn, epoch int32, add, forget [
 	s.parts += len(session.parts)
 	session.epoch = max(epoch+1, 1) // after the highest epoch comes 1
 	return slices.Clone(session.parts), nil
+}
+
+// served makes the next ShareFetch of a session begin after the partition that has just returned records. So all
+// partitions get their turn, whichever other requests the consumer sends in between.
+func (s *shareSessions) served(of shareMember, tp wire.TopicPartition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if session := s.sessions[of]; session != nil {
+		next := slices.Index(session.parts, tp) + 1
+		session.parts = slices.Concat(session.parts[next:], session.parts[:next])
+	}
 }
 
 // remove() removes a session, if it exists.

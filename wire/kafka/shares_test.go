@@ -103,3 +103,49 @@ func TestShareRequestsAreRefusedUntilUpgradeIsFinished(t *testing.T) {
 	q.GroupID, q.MemberID, q.SubscribedTopicNames = "g", "m", []string{"orders"}
 	wantCode(t, "ShareGroupHeartbeat", askAt[*kmsg.ShareGroupHeartbeatResponse](client, q, 1).ErrorCode, wire.UnsupportedVersion)
 }
+
+// commitSync of the Java client sends a ShareAcknowledge, which takes a session epoch, too. All partitions have a backlog,
+// except those in the list "idle".
+func TestShareFetchServesPartitionsInTurn(t *testing.T) {
+	for name, c := range map[string]struct {
+		commits int // number of ShareAcknowledge requests after each fetch
+		idle    []int32
+		want    []int32
+	}{
+		"without commits":         {want: []int32{0, 1, 2, 3, 0, 1}},
+		"one commit after each":   {commits: 1, want: []int32{0, 1, 2, 3, 0, 1}},
+		"three commits":           {commits: 3, want: []int32{0, 1, 2, 3, 0, 1}},
+		"two partitions are idle": {idle: []int32{1, 2}, want: []int32{0, 3, 0, 3, 0, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			backend, _ := fakeBroker()
+			jobs := backend.create("jobs", 4)
+			backend.shares.fetch = func(q *wire.ShareFetch) wire.ShareFetched {
+				if slices.Contains(c.idle, q.Partition) {
+					return wire.ShareFetched{Leader: wire.NoHint}
+				}
+				return wire.ShareFetched{Acquired: []wire.AcquiredRecords{{Deliveries: 1}}, Leader: wire.NoHint}
+			}
+			client := start(t, backend).dial(t)
+			var served []int32
+			for epoch := int32(0); len(served) < len(c.want); {
+				q := shareFetchOf(epoch, jobs.ID)
+				q.Topics[0].Partitions = []kmsg.ShareFetchRequestTopicPartition{{Partition: 0}, {Partition: 1}, {Partition: 2}, {Partition: 3}}
+				a := askAt[*kmsg.ShareFetchResponse](client, q, 2)
+				if a.ErrorCode != 0 || len(a.Topics) != 1 {
+					t.Fatalf("response = %+v, want the records of one partition", a)
+				}
+				served, epoch = append(served, a.Topics[0].Partitions[0].Partition), epoch+1
+				for range c.commits {
+					commit := kmsg.NewPtrShareAcknowledgeRequest()
+					commit.GroupID, commit.MemberID, commit.ShareSessionEpoch = q.GroupID, q.MemberID, epoch
+					wantCode(t, "ShareAcknowledge", askAt[*kmsg.ShareAcknowledgeResponse](client, commit, 2).ErrorCode, wire.None)
+					epoch++
+				}
+			}
+			if !slices.Equal(served, c.want) {
+				t.Errorf("partitions that returned records = %v, want %v", served, c.want)
+			}
+		})
+	}
+}
