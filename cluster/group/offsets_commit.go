@@ -103,9 +103,9 @@ func (g *Group) commitOffset(t *turn, q *wire.CommitOffsets, o wire.OffsetCommit
 		expiresAt:   -1,
 		topic:       present.ID,
 	}
-	if o.ExpiresAfter > 0 { // a record with an expiry time has neither a leader epoch nor a topic id
+	if o.ExpiresAfter > 0 { // a record with an expiry time has no leader epoch
 		v.expiresAt = t.now.Add(o.ExpiresAfter).UnixMilli()
-		v.leaderEpoch, v.topic = int32(wire.NoEpoch), wire.TopicID{}
+		v.leaderEpoch = int32(wire.NoEpoch)
 	}
 	r := newOffsetRecord(g.id, present.Name, o.Partition, v)
 	if t.size+len(r.Key)+len(r.Value) > maxTurnBytes {

@@ -168,3 +168,24 @@ func TestDeleteOffsetsRejectsSubscribedTopics(t *testing.T) {
 		}
 	}
 }
+
+// Old clients send a retention time with each commit, and Kafka's record for such an offset has no topic id.
+func TestOffsetWithRetentionTimeEndsWithItsTopic(t *testing.T) {
+	h := newHarness(t)
+	h.wantCommitted(commitRequest(
+		wire.OffsetCommit{Topic: "orders", Offset: 7, ExpiresAfter: time.Hour},
+		wire.OffsetCommit{Topic: "payments", Offset: 7, ExpiresAfter: time.Hour},
+	), wire.None, wire.None)
+	h.failover()
+	again := h.view.topics["orders"]
+	again.ID = topicID("another")
+	h.view = clusterOf(map[string]int{})
+	h.view.topics["orders"] = again
+	if got := h.committed(0); got != wire.NoOffset {
+		t.Errorf("offset of the recreated topic = %d, want none", got)
+	}
+	h.apply(h.g.TopicsChanged(h.view, h.now))
+	if all := ask[*wire.FetchedOffsets](h, &wire.FetchOffsets{Group: "g", All: true}); len(all.Offsets) != 0 {
+		t.Errorf("offsets after both topics were deleted = %+v, want none", all.Offsets)
+	}
+}

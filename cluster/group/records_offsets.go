@@ -18,6 +18,9 @@ const highestOffsetVersion int16 = 4
 
 // newOffsetRecord encodes a committed offset. As in Kafka, the record has version 1 if the offset has an expiry time,
 // otherwise version 4 if it has a topic id, and otherwise version 3. Version 1 has no leader epoch.
+//
+// Kafka: has no topic id in version 1. Troupe appends the id after the last field, where other readers ignore it. Without the
+// id, a new topic would inherit the offsets of a deleted topic with the same name.
 func newOffsetRecord(group wire.GroupID, topic string, partition int32, v offsetValue) Record {
 	w := newWriter(make([]byte, 0, 48+len(v.metadata)), false)
 	switch {
@@ -27,6 +30,9 @@ func newOffsetRecord(group wire.GroupID, topic string, partition int32, v offset
 		w.BytesAsString(v.metadata)
 		w.Int64(v.committedAt)
 		w.Int64(v.expiresAt)
+		if !v.topic.IsZero() {
+			w.topicID(v.topic)
+		}
 	case v.topic.IsZero():
 		w.Int16(3)
 		w.Int64(v.offset)
@@ -58,6 +64,9 @@ func readOffsetValue(b []byte) (offsetValue, error) {
 	v.committedAt = r.Int64()
 	if version == 1 {
 		v.expiresAt = r.Int64()
+		if len(r.Rest) == len(v.topic) {
+			v.topic = r.topicID()
+		}
 	}
 	r.Tagged(func(tag int, value []byte) {
 		if tag == 0 && len(value) == len(v.topic) {
