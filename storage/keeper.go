@@ -225,15 +225,17 @@ func (l *Log) saveForRecovery() error {
 	active := l.active()
 	behind := active.indexes.loaded && active.size-active.indexes.indexedTo >= indexFlushBytes
 	l.mu.RUnlock()
+	indexed := make(map[*segment]bool, len(sealed))
 	for _, s := range sealed {
 		if err := l.writeIndexes(s); err != nil {
 			return err
 		}
+		indexed[s] = true
 	}
 	if len(sealed) > 0 {
 		l.mu.Lock()
 		// Retention may have removed some of these segments from the list meanwhile.
-		l.unindexed = slices.DeleteFunc(l.unindexed, func(s *segment) bool { return slices.Contains(sealed, s) })
+		l.unindexed = slices.DeleteFunc(l.unindexed, func(s *segment) bool { return indexed[s] })
 		l.mu.Unlock()
 	}
 	if behind {
@@ -267,8 +269,13 @@ func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) 
 	if i, found := slices.BinarySearch(l.snapshots, offset); !found {
 		l.snapshots = slices.Insert(l.snapshots, i, offset)
 	}
-	// Keep the newest snapshot, the newest one that covers only committed batches, and those at the beginning of a
-	// segment.
+	l.pruneSnapshots()
+	return nil
+}
+
+// pruneSnapshots removes all producer snapshots but the newest one, the newest one that covers only committed batches, and
+// those at the beginning of a segment. The caller holds l.mu, so appends wait, and a log can have many thousands of segments.
+func (l *Log) pruneSnapshots() {
 	newest, committed := l.snapshots[len(l.snapshots)-1], wire.NoOffset
 	for _, offset := range l.snapshots {
 		if offset <= l.watermark() {
@@ -276,13 +283,12 @@ func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) 
 		}
 	}
 	l.snapshots = slices.DeleteFunc(l.snapshots, func(old wire.Offset) bool {
-		if old == newest || old == committed || slices.ContainsFunc(l.segments, func(s *segment) bool { return s.base == old }) {
+		if _, atBase := l.searchSegment(old); atBase || old == newest || old == committed {
 			return false
 		}
 		l.dir.keeper.remove(l, l.file(old, snapshotSuffix))
 		return true
 	})
-	return nil
 }
 
 // handleError handles the result of background work. A full disk and too many open files are temporary errors, after
