@@ -184,15 +184,21 @@ func (p *Partition) Log() *storage.Log {
 	return p.log
 }
 
-// The type routes is the table of partitions. Every request reads it, and only the broker actor changes it. The first
-// byte of a topic's id selects one of 256 maps. So a change copies only the map with the changed topic.
+// The type routes is the table of partitions. Every request reads it, and only the broker actor changes it. A
+// topic's id selects one of 256 maps. So a change copies only the map with the changed topic.
 type routes struct {
 	maps [256]atomic.Pointer[map[wire.TopicID][]*Partition]
 }
 
+// mapOf returns the map that has a topic. The last byte counts, because the ids of the topics that one request creates
+// differ only at their end.
+func (r *routes) mapOf(topic wire.TopicID) *atomic.Pointer[map[wire.TopicID][]*Partition] {
+	return &r.maps[topic[0]^topic[len(topic)-1]]
+}
+
 // find() returns a partition, or nil if it is not on this broker.
 func (r *routes) find(topic wire.TopicID, number int32) *Partition {
-	topics := r.maps[topic[0]].Load()
+	topics := r.mapOf(topic).Load()
 	if topics == nil {
 		return nil
 	}
@@ -205,7 +211,7 @@ func (r *routes) find(topic wire.TopicID, number int32) *Partition {
 
 // size() returns the number of partitions of a topic, or 0 if this broker has no replica of them.
 func (r *routes) size(topic wire.TopicID) int {
-	topics := r.maps[topic[0]].Load()
+	topics := r.mapOf(topic).Load()
 	if topics == nil {
 		return 0
 	}
@@ -215,7 +221,7 @@ func (r *routes) size(topic wire.TopicID) int {
 // set() replaces the partitions of a topic. The entry of a partition without a replica here is nil. An empty list
 // removes the topic.
 func (r *routes) set(topic wire.TopicID, parts []*Partition) {
-	old := r.maps[topic[0]].Load()
+	old := r.mapOf(topic).Load()
 	next := make(map[wire.TopicID][]*Partition)
 	if old != nil {
 		for id, p := range *old {
@@ -227,7 +233,7 @@ func (r *routes) set(topic wire.TopicID, parts []*Partition) {
 	} else {
 		next[topic] = parts
 	}
-	r.maps[topic[0]].Store(&next)
+	r.mapOf(topic).Store(&next)
 }
 
 // each() calls f for every partition on this broker until f returns false.
