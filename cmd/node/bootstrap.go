@@ -29,8 +29,10 @@ const (
 func (n *Node) joinCluster(ctx context.Context) error {
 	pause := firstBootstrapPause
 	var logged time.Time
-	for {
-		answers := n.askAll(ctx)
+	for limit := quickTimeout; ; limit = helloTimeout {
+		limited, cancel := context.WithTimeout(ctx, limit)
+		answers := n.askAll(limited)
+		cancel()
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -157,7 +159,7 @@ func (n *Node) isOwnAddress(ctx context.Context, address string) bool {
 	if err != nil || port != portOf(n.cluster.Addr()) && (n.controllers == nil || port != portOf(n.controllers.Addr())) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, quickTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {

@@ -21,8 +21,11 @@ import (
 // carries a preface (four bytes that name the protocol), the frame of the request, and the frame of the answer.
 
 const (
-	// helloTimeout limits the time of a Hello.
-	helloTimeout = time.Second
+	// helloTimeout limits the time of a Hello. With TLS, a Hello takes three round trips.
+	helloTimeout = 3 * time.Second
+	// quickTimeout limits a lookup of a name, and the first Hellos of a starting broker. Most starts need no answer, so a
+	// machine that is down must not delay them for long.
+	quickTimeout = time.Second
 	// joinTimeout limits the time of a JoinCluster, which the asked broker forwards to the controller.
 	joinTimeout = 10 * time.Second
 	// maxHelloFrame limits the size of a frame in bytes.

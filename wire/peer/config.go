@@ -54,8 +54,8 @@ func (c Config) complete() Config {
 		&c.PingInterval:     500 * time.Millisecond,
 		&c.ReadTimeout:      3 * time.Second,
 		&c.WriteTimeout:     3 * time.Second,
-		&c.DialTimeout:      time.Second,
-		&c.HandshakeTimeout: 2 * time.Second,
+		&c.DialTimeout:      2 * time.Second,
+		&c.HandshakeTimeout: 5 * time.Second, // with TLS, the handshake takes five round trips
 		&c.RedialMin:        20 * time.Millisecond,
 		&c.RedialMax:        time.Second,
 		&c.RefusedInterval:  100 * time.Millisecond,
