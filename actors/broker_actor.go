@@ -79,7 +79,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	delta := b.host.Follow(ctx, image, msg.Delta)
 	before := b.sys.Image.Swap(image)
 	b.uncleanElections.Add(msg.Delta.UncleanElections(before.Image, image.Image))
-	if before.Controller() != image.Controller() || fenced(before) && !fenced(image) {
+	if fenced(before) && !fenced(image) {
 		// Send a heartbeat now, since the reply extends the lease. Without a lease, coordinators refuse their clients.
 		b.membership.SendHeartbeat()
 	}

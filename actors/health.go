@@ -65,6 +65,7 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 		}
 	}
 	h.checkQuorum(&described.Quorum)
+	racks := newRackLosses(image.Brokers())
 	for _, name := range image.TopicNames() {
 		topic, ok := image.Topic(name)
 		if !ok {
@@ -77,12 +78,14 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 		for n := range topic.Partitions {
 			if p, ok := image.Partition(topic.ID, n); ok {
 				h.checkPartition(name, n, &p, needed)
+				racks.addPartition(name, n, &p, needed)
 			}
 		}
 	}
 	for damaged := range image.DamagedReplicas() {
 		h.addDamage(damaged)
 	}
+	h.checkRacks(racks, &described.Quorum)
 	h.MayLose = max(h.MayLose, 0)
 	h.Reasons, h.Warnings = h.reasons(), h.warnings()
 	for kind, reasons := range h.found {

@@ -103,6 +103,9 @@ type ClusterHealth struct {
 	// Warnings lists what an operator should look at, although it changes neither Healthy nor MayLose. Reasons ends with
 	// the same sentences as far as it has room, because older clients show only Reasons.
 	Warnings []string
+	// MayLoseRack is true if the brokers are in several racks, and all partitions and the metadata log still accept writes
+	// after the loss of any one rack. If there are several racks and it is false, a warning says why.
+	MayLoseRack bool
 }
 
 // Problems returns the reasons without the warnings.

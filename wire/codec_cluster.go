@@ -105,4 +105,7 @@ func (m *ClusterHealth) fields(c *codec) {
 	if c.more() {
 		c.strings(&m.Warnings)
 	}
+	if c.more() {
+		c.bool(&m.MayLoseRack)
+	}
 }

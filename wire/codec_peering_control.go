@@ -39,6 +39,9 @@ func (m *Heartbeat) fields(c *codec) {
 	if c.more() {
 		c.strings(&m.Warnings)
 	}
+	if c.more() {
+		c.millis(&m.Session)
+	}
 }
 
 func (m *HeartbeatReply) fields(c *codec) {

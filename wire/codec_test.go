@@ -87,7 +87,7 @@ func samples() map[string]Message {
 				Changing: true,
 			},
 		},
-		"cluster health":        &ClusterHealth{Healthy: true, Offline: 1, UnderReplicated: 2, MayLose: 3, Reasons: []string{"a", "b"}, Advice: "c", Warnings: []string{"b"}},
+		"cluster health":        &ClusterHealth{Healthy: true, Offline: 1, UnderReplicated: 2, MayLose: 3, Reasons: []string{"a", "b"}, Advice: "c", Warnings: []string{"b"}, MayLoseRack: true},
 		"elect leaders":         &ElectLeaders{Unclean: true, Partitions: []TopicNamePartition{{Topic: "a", Partition: 7}}},
 		"elect all leaders":     &ElectLeaders{},
 		"alter reassignments":   &AlterReassignments{SameFactor: true, Partitions: []Reassignment{{Topic: "a", Partition: 1, Replicas: []BrokerID{3, 2}}, {Topic: "b", Partition: 2}, {Topic: "c", Replicas: []BrokerID{}}}},

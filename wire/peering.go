@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // The messages between brokers. Brokers accept them only on the links between brokers.
 
 // Envelope holds a message, and the ids of the sending and the receiving actor.
@@ -188,6 +190,8 @@ type Heartbeat struct {
 	ShuttingDown bool     // other brokers should take over the broker's leaderships, because the broker will stop or has a full disk
 	Troubles     []string // problems of the broker for ClusterHealth, in sentences, such as a full disk
 	Warnings     []string // what an operator should change although the broker works, in sentences, such as unprotected ports
+	// Session is the broker's session timeout, which its lease does not outlast. It is 0 if the broker has an older version.
+	Session time.Duration
 }
 
 // HeartbeatReply answers a Heartbeat.

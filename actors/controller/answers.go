@@ -23,6 +23,9 @@ type pending struct {
 type answer struct {
 	propose *propose
 	reply   any
+	// member is the sender of a heartbeat, if the answer is for a heartbeat and not for a command. The reply is then a
+	// *wire.HeartbeatReply.
+	member *actor.PID
 }
 
 // sendAnswers sends the answers whose callers are on other brokers. For callers on this broker, it returns functions
@@ -31,6 +34,8 @@ type answer struct {
 func (c *controller) sendAnswers(ctx actor.Context, answers []answer) (replies []func()) {
 	for _, a := range answers {
 		switch p := a.propose; {
+		case a.member != nil:
+			ctx.Send(a.member, a.reply)
 		case p.remote != nil:
 			ctx.Send(p.remote.from, &wire.Proposed{
 				ID: p.remote.id, Index: c.imageIndex, Reply: metadata.EncodeReply(p.command, a.reply),
@@ -80,6 +85,7 @@ func (c *controller) abandon(ctx actor.Context) {
 			a.propose.replyOutcomeUnknown(ctx)
 		}
 	}
+	c.abandonDeciding(ctx)
 	c.refuseHeld(ctx)
 	c.abandonReads(ctx)
 	c.pending, c.pendingBytes, c.next, c.canDecide = nil, 0, nil, false

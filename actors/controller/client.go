@@ -38,12 +38,19 @@ type Client struct {
 	local     controllerRef // controller actor of this broker
 	commands  *actor.PID    // actor that sends commands to other brokers; nil if the broker runs alone
 	proposals atomic.Uint64 // id of the last wire.Propose
+	// leader is the controller of the cluster. The image names it too, but seconds later if the broker actor is busy with
+	// many partitions. A new controller would fence a broker that still sends its heartbeats to the previous one.
+	leader atomic.Int32
 }
+
+func (c *Client) controller() wire.BrokerID      { return wire.BrokerID(c.leader.Load()) }
+func (c *Client) setController(id wire.BrokerID) { c.leader.Store(int32(id)) }
 
 // NewClient returns a Client. Unless the broker runs alone, NewClient starts the actor that sends commands to other
 // brokers.
 func NewClient(sys *system.System) (c *Client, err error) {
 	c = &Client{sys: sys}
+	c.setController(wire.NoBroker)
 	if sys.Peers != nil {
 		sys.InformOfLinks(commandsName)
 		c.commands, err = sys.SpawnVital(commandsName, func() actor.Actor { return newCommands(sys, &c.local) })
@@ -161,7 +168,7 @@ func (c *Client) Stop() {
 // own controller actor, and then one other broker. The counter turn selects that broker, so that the next call asks a
 // different one.
 func (c *Client) askController(ctx context.Context, command metadata.Command, turn *int) proposed {
-	leader := c.sys.Image.Load().Controller()
+	leader := c.controller()
 	if c.sys.Peers == nil || leader == c.sys.Self {
 		return c.askLocal(ctx, command)
 	}

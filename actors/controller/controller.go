@@ -27,10 +27,10 @@ import (
 // that this controller has proposed. A command takes these steps:
 //
 //  1. A propose message brings the command to the controller.
-//  2. The controller decides the command on c.next, adds the resulting records to c.next, and proposes them to the raft
-//     node as one entry of the log.
+//  2. The decider decides the command on c.next. The controller adds the resulting records to c.next, and proposes them to
+//     the raft node as one entry of the log.
 //  3. The metadataLog writes the entry to disk and syncs it, and so do the other voters.
-//  4. Once a majority of the voters has the entry, it is committed, and the controller applies it to c.image.
+//  4. Once a majority of the voters has the entry, it is committed, and the applier applies it to c.image.
 //  5. An ImageApplied message brings the new image to the broker actor, with the replies to callers on this broker.
 //
 // Because the controller decides on c.next, each entry is applied to exactly the state that it was computed for.
@@ -38,7 +38,9 @@ import (
 // A new leader holds all commands until the first entry of its own term is applied. Before that, entries of earlier
 // leaders may still be committed, and would change the state that the commands are decided on.
 //
-//	controller.go     holds and decides commands
+//	controller.go     holds commands
+//	decider.go        decides commands, and proposes their records
+//	applier.go        computes the image that results from committed entries
 //	answers.go        replies that wait until an entry is committed, or until this broker has applied it
 //	restore.go        starts the raft node from the log on disk
 //	raft.go           carries out what the raft node requests, and applies committed entries
@@ -51,8 +53,11 @@ import (
 //	serving.go        sends the committed log to observers
 //	observing.go      fetches the committed log as an observer
 //
-// Two children do the slow work: the metadataLog writes to disk, and the snapshotEncoder encodes images. Both stop with
-// the controller. After an error, the controller sends a controllerFailed message to the broker actor. The controller
+// The controller must handle each message quickly: while it works, it sends no raft heartbeats and answers none, so the
+// voters would elect another controller. Four children do the slow work: the decider, the applier, the metadataLog, which
+// writes to disk, and the snapshotEncoder. They stop with the controller.
+//
+// After an error, the controller sends a controllerFailed message to the broker actor. The controller
 // panics only if it has a bug. The Supervisor, which is part of the broker actor, then decides whether to start a new
 // controller actor. The new actor reads the log from disk. This log has the entries of all answered commands.
 type controller struct {
@@ -61,6 +66,8 @@ type controller struct {
 
 	log        *actor.PID
 	encoder    *actor.PID
+	decider    *actor.PID
+	applier    *actor.PID
 	timers     *scheduler.TimerScheduler
 	cancelTick scheduler.CancelFunc
 
@@ -90,10 +97,11 @@ type controller struct {
 	pending      []pending       // proposed entries that are not in c.image yet
 	pendingBytes int             // size of the pending entries
 	held         []*propose      // commands not decided yet, in order of arrival
-	deciding     deciding
+	deciding     *decideCommand  // command that the decider works on, or nil
 	reads        reads
 	awaiting     []*awaitIndex // messages whose index the image has not reached yet, unordered
 
+	applying  applying
 	quorum    quorum
 	overseer  overseer
 	chores    chores
@@ -129,6 +137,8 @@ type controllerConfig struct {
 	keepBytes     int // size of the entries that stay after a snapshot has included them, for followers that lag a little
 	now           func() time.Time
 	newTopicID    func() wire.TopicID
+	applyEntries  func(*applyEntries) *entriesApplied // work of the applier; tests make it slow
+	leaderChanged func(wire.BrokerID)                 // called when another broker leads the metadata log; must not block
 	logger        *slog.Logger
 	full          bool // the previous controller actor failed because the disk was full
 }
@@ -145,7 +155,10 @@ const (
 
 	raftTickInterval   = 50 * time.Millisecond
 	raftHeartbeatTicks = 1
-	raftElectionTicks  = 10 // if the leader's process has ended, voters do not wait for this timeout: see onPeerRefused
+	// raftElectionTicks is how long a leader waits for the answers of a majority, and a candidate at least for votes. This
+	// time must exceed the round trip between voters. It is odd, so that half of an election timeout is 10 to 19 ticks.
+	raftElectionTicks = 19
+	hastyTicks        = 40 // ticks without a leader after which a voter waits for whole election timeouts: see advanceClock
 
 	defaultSnapshotBytes = 20 << 20
 	defaultKeepBytes     = 4 << 20
@@ -173,6 +186,10 @@ func (c *controller) Receive(ctx actor.Context) {
 		c.onWALOpened(ctx, msg)
 	case *propose:
 		c.onPropose(ctx, msg)
+	case *commandDecided:
+		c.onDecided(ctx, msg)
+	case *entriesApplied:
+		c.onApplied(ctx, msg)
 	case *pumpRaft:
 		c.onPump(ctx)
 	case *walAppended:
@@ -230,8 +247,11 @@ func (c *controller) onStarted(ctx actor.Context) {
 	// If a child panics, the runtime stops it. The controller then receives actor.Terminated, and fails.
 	c.log = ctx.SpawnPrefix(system.ChildProps(func() actor.Actor { return newMetadataLog(c.cfg) }), "log")
 	c.encoder = ctx.SpawnPrefix(system.ChildProps(func() actor.Actor { return &snapshotEncoder{log: c.log} }), "snapshots")
-	ctx.Watch(c.log)
-	ctx.Watch(c.encoder)
+	c.decider = ctx.SpawnPrefix(system.ChildProps(func() actor.Actor { return &decider{} }), "decider")
+	c.applier = ctx.SpawnPrefix(system.ChildProps(func() actor.Actor { return &applier{apply: c.cfg.applyEntries} }), "applier")
+	for _, child := range []*actor.PID{c.log, c.encoder, c.decider, c.applier} {
+		ctx.Watch(child)
+	}
 	c.timers = scheduler.NewTimerScheduler(ctx.ActorSystem().Root)
 }
 
@@ -239,7 +259,7 @@ func (c *controller) onTick(ctx actor.Context) {
 	if c.ended {
 		return
 	}
-	c.node.Tick()
+	c.advanceClock()
 	c.quiet++
 	c.watchSnapshots()
 	c.transferIfStalled(c.cfg.now())
@@ -250,6 +270,16 @@ func (c *controller) onTick(ctx actor.Context) {
 	c.oversee(ctx)
 	c.publishQuorum()
 	c.armTick(ctx)
+}
+
+// advanceClock advances the clock of the raft node. Normally the clock runs twice as fast for a voter that does not lead,
+// so that a failover is quick. But if elections keep failing, the answers may need more time than a candidate waits. If
+// the leader's process has ended, voters do not wait at all: see onPeerRefused.
+func (c *controller) advanceClock() {
+	c.node.Tick()
+	if !c.leading && c.quiet < hastyTicks {
+		c.node.Tick()
+	}
 }
 
 func (c *controller) armTick(ctx actor.Context) {
@@ -274,64 +304,6 @@ func (c *controller) onPropose(ctx actor.Context, msg *propose) {
 // result is true. So the controller holds commands during that time, and does not refuse them.
 func (c *controller) alone() bool {
 	return c.node == nil || len(c.confState.GetVoters()) == 1 && c.confState.GetVoters()[0] == c.cfg.raftID
-}
-
-// decideHeld decides held commands in order, until the uncommitted entries reach maxPendingBytes.
-func (c *controller) decideHeld(ctx actor.Context) {
-	for c.canDecide && !c.ended && len(c.held) > 0 && c.pendingBytes < maxPendingBytes {
-		msg := c.held[0]
-		c.held[0] = nil
-		if c.held = c.held[1:]; len(c.held) == 0 {
-			c.held = nil
-		}
-		c.decide(ctx, msg)
-	}
-}
-
-func (c *controller) decide(ctx actor.Context, msg *propose) {
-	c.registerFenced(msg)
-	env := metadata.Env{
-		Now: c.cfg.now(), Self: c.cfg.self, NewTopicID: c.cfg.newTopicID, Static: c.cfg.static, Silent: c.silent(),
-		Voters: slices.Concat(c.confState.GetVoters(), c.confState.GetVotersOutgoing()),
-	}
-	c.deciding = deciding{msg.command, env.Now}
-	d := msg.command.Decide(c.next, env)
-	if noted := metadata.Note(c.next, msg.command, d.Records, env, c.overseer.since); noted != nil {
-		d.Records = append(d.Records, noted)
-	}
-	a := answer{propose: msg, reply: d.Reply}
-	if len(d.Records) == 0 {
-		if msg.reply == nil && msg.remote == nil {
-			return
-		}
-		// The reply describes the image in c.next, so it waits until all entries in that image are committed. If no entry is
-		// pending, this broker only has to confirm that it still leads.
-		if n := len(c.pending); n > 0 {
-			c.pending[n-1].answers = append(c.pending[n-1].answers, a)
-		} else {
-			c.read(ctx, a)
-		}
-		return
-	}
-	data := metadata.EncodeRecords(d.Records)
-	if len(data) > maxEntryBytes {
-		msg.refuse(ctx, wire.Errorf(wire.InvalidRequest, "the change takes %d bytes in the metadata log, more than the limit of %d: split it into smaller ones", len(data), maxEntryBytes))
-		return
-	}
-	next, _, err := c.next.Apply(c.proposedUpTo+1, d.Records)
-	if err != nil {
-		msg.refuse(ctx, wire.NotController)
-		c.fail(ctx, fmt.Errorf("decide %T: %w", msg.command, err))
-		return
-	}
-	if err := c.node.Propose(data); err != nil {
-		msg.refuse(ctx, wire.NotController) // the raft node has stopped leading; onRole handles that next
-		return
-	}
-	c.next = next
-	c.proposedUpTo++
-	c.pendingBytes += len(data)
-	c.pending = append(c.pending, pending{index: c.proposedUpTo, bytes: len(data), answers: []answer{a}})
 }
 
 // registerFenced registers a starting broker as fenced. The broker is unfenced once its heartbeats report that its

@@ -128,7 +128,9 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 		}
 		return
 	}
-	m.registered = true
+	if !m.registered {
+		m.registered, m.lease.Session = true, metadata.SessionTimeoutOf(image)
+	}
 	m.noteLease()
 	m.noteRoom()
 	m.reportSlowDisks(&registration)
@@ -137,7 +139,7 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	beat := &wire.Heartbeat{
 		Sender: m.sys.Self, ID: m.id, Incarnation: m.sys.Incarnation,
 		DiskHealthy: m.disks.healthy(m.sys.Now()), ShuttingDown: m.left || m.full && !registration.Fenced,
-		Troubles: m.disks.Troubles(), Warnings: m.warnings(),
+		Troubles: m.disks.Troubles(), Warnings: m.warnings(), Session: m.lease.Session,
 	}
 	// Applied is 0 until this broker has opened its logs. Until then, the controller keeps the broker fenced.
 	if m.recovered.Load() {
@@ -166,7 +168,7 @@ func (m *membershipActor) noteRoom() {
 
 // toController sends a message to the controller. It returns false if the controller is unknown or disconnected.
 func (m *membershipActor) toController(ctx actor.Context, message wire.PeerMessage) bool {
-	id := m.sys.Image.Load().Controller()
+	id := m.client.controller()
 	if id == m.sys.Self {
 		_, pid := m.client.local.get()
 		if pid != nil {
@@ -287,7 +289,7 @@ func (m *membershipActor) onLinkUp(ctx actor.Context, msg *system.LinkUp) {
 	if hint := m.hints[msg.Broker]; hint != nil && hint.Incarnation == msg.Incarnation {
 		delete(m.hints, msg.Broker)
 	}
-	if msg.Broker == m.sys.Image.Load().Controller() {
+	if msg.Broker == m.client.controller() {
 		m.sendHeartbeat(ctx)
 	}
 }

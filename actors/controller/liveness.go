@@ -20,6 +20,7 @@ type overseer struct {
 	liveness   *metadata.Liveness // sessions of the brokers; nil before this controller first led
 	since      time.Time          // when this controller began to decide commands
 	due        time.Time          // time of the next check
+	fence      *propose           // last command that fences brokers, or nil
 	earlyHints []*wire.Hint       // hints received before the controller could decide commands
 	earlyBeats []*wire.Heartbeat  // heartbeats received before the controller could decide commands
 }
@@ -42,6 +43,7 @@ func (c *controller) beginOverseeing() {
 	c.overseer.since = now
 	if c.overseer.liveness == nil {
 		c.overseer.liveness = metadata.NewLiveness(now)
+		c.overseer.liveness.Timeout = metadata.SessionTimeoutOf(c.image.Local(c.cfg.self, c.cfg.static))
 	}
 	c.overseer.liveness.Begin(c.image, now)
 	for _, beat := range c.overseer.earlyBeats {
@@ -60,6 +62,9 @@ func (c *controller) beginOverseeing() {
 
 // onHeartbeat extends a broker's session and replies. It may also propose a change of the broker's state, for example
 // to unfence the broker.
+//
+// The reply extends the broker's lease. So the reply waits until a majority of the voters has confirmed that this broker
+// still leads. Then every later controller begins its sessions after the heartbeat was sent, and the lease ends first.
 func (c *controller) onHeartbeat(ctx actor.Context, msg *wire.Heartbeat) {
 	from := ctx.Sender()
 	if from == nil {
@@ -75,20 +80,24 @@ func (c *controller) onHeartbeat(ctx actor.Context, msg *wire.Heartbeat) {
 	c.noteReport(msg)
 	reply, change := c.overseer.liveness.Heartbeat(msg, c.image, c.cfg.now())
 	reply.Controller = c.cfg.self
-	ctx.Send(from, &reply)
+	c.read(ctx, answer{member: from, reply: &reply})
 	if change != nil {
 		c.onPropose(ctx, &propose{command: change})
 	}
 }
 
 // silent() returns a function that reports whether a broker has sent no heartbeat for a while, and may be dead. If this
-// broker runs alone, silent() returns nil.
+// broker runs alone, silent() returns nil. Another goroutine may call the function.
 func (c *controller) silent() func(wire.BrokerID) bool {
 	live, now := c.overseer.liveness, c.cfg.now()
 	if live == nil {
 		return nil
 	}
-	return func(id wire.BrokerID) bool { return live.Silent(id, now) }
+	heard := make(map[wire.BrokerID]bool)
+	for _, b := range c.next.Brokers() {
+		heard[b.ID] = !live.Silent(b.ID, now)
+	}
+	return func(id wire.BrokerID) bool { return !heard[id] }
 }
 
 // brokersIn returns the brokers that a command changes.
@@ -123,8 +132,12 @@ func (c *controller) oversee(ctx actor.Context) {
 	}
 	c.overseer.due = now.Add(overseeInterval)
 	for _, command := range c.overseer.liveness.Tick(c.next, now) {
+		if c.undecided(c.overseer.fence) {
+			break // Tick repeats the command until c.next has its effect
+		}
 		c.logger.Warn("fencing brokers", "brokers", brokersIn(command))
-		c.onPropose(ctx, &propose{command: command})
+		c.overseer.fence = &propose{command: command}
+		c.onPropose(ctx, c.overseer.fence)
 	}
 	c.chooseVoters(now)
 	c.doChores(ctx, now)

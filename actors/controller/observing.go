@@ -49,6 +49,9 @@ func (c *controller) observe(ctx actor.Context) {
 	if c.ended || c.node == nil || c.cfg.peers == nil || c.leading || c.following() || now.Before(o.deadline) {
 		return
 	}
+	if c.applying.busy {
+		return // onApplied calls observe again
+	}
 	if o.asking { // the last fetch got no reply in time
 		o.leader = wire.NoBroker
 	}
@@ -107,9 +110,10 @@ func (c *controller) onFetched(ctx actor.Context, msg *wire.MetadataFetched) {
 }
 
 // applyFetched applies the entries or the snapshot of a reply to the image. If this broker leads by now, applyFetched
-// ignores the reply: the raft node of the leader already has every committed entry.
+// ignores the reply: the raft node of the leader already has every committed entry. It also ignores the reply while the
+// applier is busy; the next fetch returns the entries again.
 func (c *controller) applyFetched(ctx actor.Context, msg *wire.MetadataFetched) error {
-	if c.leading || len(msg.Data) == 0 {
+	if c.leading || c.applying.busy || len(msg.Data) == 0 {
 		return nil
 	}
 	var delta metadata.Delta
@@ -144,7 +148,7 @@ func (c *controller) applyFetchedEntries(data []byte, delta *metadata.Delta) err
 		if e.Index != seen+1 {
 			err = fmt.Errorf("the last entry before it has index %d, so entries are missing", seen)
 		} else if len(e.Records) > 0 {
-			_, err = c.applyRecords(e.Index, e.Records, delta)
+			c.image, *delta, err = applyRecords(c.image, e.Index, e.Records)
 			changes++
 		}
 		if err != nil {

@@ -150,7 +150,7 @@ func (c *controller) following() bool {
 }
 
 // maxQuietTicks is a number of raft ticks. If the leader sends no message for this time, this broker treats the leader as lost.
-const maxQuietTicks = 2 * raftElectionTicks
+const maxQuietTicks = 20
 
 // informOfController informs the broker actor and the observers when the leader has changed.
 func (c *controller) informOfController(ctx actor.Context) {
@@ -160,6 +160,7 @@ func (c *controller) informOfController(ctx actor.Context) {
 	if id := c.leaderBroker(); id != c.controllerID {
 		c.controllerID = id
 		c.publishQuorum()
+		c.cfg.leaderChanged(id)
 		c.sendImage(ctx, metadata.Delta{}, nil)
 		c.releaseAllPolls(ctx) // the replies name the new leader
 	}

@@ -37,7 +37,8 @@ func (c *controller) onPump(ctx actor.Context) {
 				c.quorum.disk.asked(c.cfg.now())
 				ctx.Send(c.log, &appendToWAL{message: m})
 			case raft.LocalApplyThread:
-				c.apply(ctx, m)
+				c.applying.queue = append(c.applying.queue, m)
+				c.applyQueued(ctx)
 			default:
 				c.transmit(m)
 			}
@@ -94,6 +95,10 @@ func (c *controller) onStep(m *raftpb.Message) {
 	if c.leading && c.quorum.lastMessage != nil {
 		c.quorum.lastMessage[m.GetFrom()] = c.cfg.now()
 	}
+	if m.GetType() == raftpb.MsgSnap && c.applying.busy {
+		c.applying.snapshot = m
+		return
+	}
 	if m.GetType() == raftpb.MsgPreVote {
 		c.quorum.preVoteTerm = m.GetTerm()
 	}
@@ -142,47 +147,36 @@ func (c *controller) step(m *raftpb.Message) {
 	}
 }
 
-// apply() applies committed entries to the metadata image. The raft node delivers them in a MsgStorageApply. After the last
-// of these entries, apply() sends the broker actor one ImageApplied. Then it decides the commands that wait in
-// controller.held.
-func (c *controller) apply(ctx actor.Context, m *raftpb.Message) {
-	var (
-		before  = c.image
-		changes int
-		delta   metadata.Delta
-		replies []func()
-	)
-	for _, e := range m.GetEntries() {
-		changed, err := c.applyEntry(e, &delta)
-		if err != nil {
-			// The entry fitted the image of the controller that proposed it, but does not fit this broker's image. So
-			// this image is wrong, and must not be used any further.
-			c.fail(ctx, fmt.Errorf("apply entry %d of the metadata log: %w", e.GetIndex(), err))
-			return
+// apply takes the image that the applier has computed, and handles the other effects of its entries. Then it sends the
+// broker actor one ImageApplied, and decides the commands that wait in controller.held.
+func (c *controller) apply(ctx actor.Context, msg *entriesApplied) {
+	var replies []func()
+	changed, delta := msg.image != c.image, msg.delta
+	c.image, c.imageIndex = msg.image, msg.index
+	for _, m := range msg.messages {
+		for _, e := range m.GetEntries() {
+			if _, err := c.applyEntry(e, nil); err != nil {
+				c.fail(ctx, fmt.Errorf("apply entry %d of the metadata log: %w", e.GetIndex(), err))
+				return
+			}
+			replies = append(replies, c.answerPending(ctx, e)...)
 		}
-		if changed {
-			changes++
+		for _, response := range m.GetResponses() {
+			c.step(response)
 		}
-		replies = append(replies, c.answerPending(ctx, e)...)
-	}
-	for _, response := range m.GetResponses() {
-		c.step(response)
 	}
 	if c.unsavedVoterChange != 0 {
 		ctx.Send(c.log, &keepCommit{index: c.unsavedVoterChange})
 		c.unsavedVoterChange = 0
 	}
-	if changes > 1 {
-		delta = metadata.Diff(before, c.image)
-	}
 	replies = append(replies, c.takeReached()...)
 	if len(delta.Brokers) > 0 {
 		c.publishQuorum() // the brokers of the voters may have changed
 	}
-	if changes > 0 || len(replies) > 0 {
+	if changed || len(replies) > 0 {
 		c.sendImage(ctx, delta, replies)
 	}
-	if changes > 0 {
+	if changed {
 		c.informOfController(ctx)
 	}
 	if len(c.pending) == 0 && c.canDecide {
@@ -195,14 +189,15 @@ func (c *controller) apply(ctx actor.Context, m *raftpb.Message) {
 	c.decideHeld(ctx)
 }
 
-// applyEntry applies one committed entry to the image. It skips entries that the image already has. The image can be
-// ahead of the log if this broker was an observer before.
+// applyEntry applies one committed entry. It skips the records if the image already has them, which is always so in a
+// running controller: the applier has applied them.
 func (c *controller) applyEntry(e *raftpb.Entry, delta *metadata.Delta) (changed bool, err error) {
 	switch {
 	case e.GetType() != raftpb.EntryNormal:
 		err = c.applyConfChange(e)
 	case isRecords(e) && e.GetIndex() > c.imageIndex:
-		changed, err = c.applyRecords(e.GetIndex(), e.GetData(), delta)
+		c.image, *delta, err = applyRecords(c.image, e.GetIndex(), e.GetData())
+		changed = err == nil
 	case len(e.GetData()) == 0 && c.leading && e.GetTerm() == c.term && !c.canDecide:
 		// This is the empty entry with which a leader begins its term. From now on, the controller may decide commands.
 		c.canDecide, c.next, c.proposedUpTo = true, c.image, e.GetIndex()
@@ -212,20 +207,6 @@ func (c *controller) applyEntry(e *raftpb.Entry, delta *metadata.Delta) (changed
 	c.imageIndex = max(c.imageIndex, c.applied)
 	c.unsnapshotted += len(e.GetData()) + entryOverheadBytes
 	return changed, err
-}
-
-// applyRecords applies the encoded records of one entry to the image.
-func (c *controller) applyRecords(index uint64, data []byte, delta *metadata.Delta) (changed bool, err error) {
-	records, err := metadata.DecodeRecords(data)
-	if err != nil {
-		return false, err
-	}
-	image, changes, err := c.image.Apply(index, records)
-	if err != nil {
-		return false, err
-	}
-	c.image, *delta = image, changes
-	return true, nil
 }
 
 // applyConfChange applies a change of the voters or learners.

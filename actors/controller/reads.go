@@ -12,7 +12,8 @@ import (
 
 // The type reads has the answers to commands that changed nothing. Such an answer is outdated if another broker has
 // become the controller. So the answer waits until a majority of the voters has confirmed that this broker still leads
-// (raft's ReadIndex). For other commands, the commit of their records is this confirmation.
+// (raft's ReadIndex). For other commands, the commit of their records is this confirmation. Replies to heartbeats wait in the same
+// way (see onHeartbeat).
 //
 // Only one round of confirmation runs at a time. Answers that are added during a round wait for the next one. Raft's
 // option ReadOnlyLeaseBased would need no rounds, but would rely on the clocks of the voters.
@@ -68,7 +69,11 @@ func (c *controller) answerReads(ctx actor.Context, answers []answer) {
 func (c *controller) abandonReads(ctx actor.Context) {
 	for _, answers := range [][]answer{c.reads.asked, c.reads.waiting} {
 		for _, a := range answers {
-			a.propose.refuse(ctx, wire.NotController)
+			if beat, ok := a.reply.(*wire.HeartbeatReply); ok {
+				ctx.Send(a.member, &wire.HeartbeatReply{ID: beat.ID, Err: wire.NotController, Controller: wire.NoBroker})
+			} else {
+				a.propose.refuse(ctx, wire.NotController)
+			}
 		}
 	}
 	c.reads.asked, c.reads.waiting = nil, nil

@@ -21,7 +21,8 @@ func TestReplayOfLastCommandMakesSameDecision(t *testing.T) {
 		topics++
 		return wire.TopicID{topics}
 	}}
-	c := &controller{next: metadata.NewImage(), cfg: controllerConfig{self: 1, static: map[string]string{"num.partitions": "3", "ssl.key.password": "hidden"}}}
+	env.Static["ssl.key.password"] = "hidden"
+	image := metadata.NewImage()
 	retention := "1000"
 	command := metadata.CreateTopics{Topics: []wire.NewTopic{
 		{Name: "b", Partitions: -1, ReplicationFactor: 1, Configs: []wire.ConfigValue{{Name: "retention.ms", Value: &retention}}},
@@ -32,19 +33,20 @@ func TestReplayOfLastCommandMakesSameDecision(t *testing.T) {
 		metadata.RegisterBroker{ID: 1, Incarnation: 5, Host: "localhost", Port: 9092, Directories: []metadata.DirectoryID{"d"}, MetadataVersion: metadata.LatestMetadataVersion},
 		metadata.CreateTopics{Topics: []wire.NewTopic{{Name: "a", Partitions: -1, ReplicationFactor: 1}}},
 	} {
-		next, _, err := c.next.Apply(c.next.Index()+1, earlier.Decide(c.next, env).Records)
+		next, _, err := image.Apply(image.Index()+1, earlier.Decide(image, env).Records)
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.next = next
+		image = next
 	}
-	c.deciding, topics = deciding{command, now}, 0
-	records := command.Decide(c.next, env).Records
+	topics = 0
+	d := &decider{working: &decideCommand{propose: &propose{command: command}, image: image, env: env}}
+	records := command.Decide(image, env).Records
 	if len(records) < 2 {
 		t.Fatalf("records of the decision = %v, want two new topics", records)
 	}
 	failure := recording.Failure{Actor: "controller", Broker: 1, At: now}
-	failure.Rules, failure.Calls = c.Recordings()[0].Statements()
+	failure.Rules, failure.Calls = d.Recordings()[0].Statements()
 	if calls := strings.Join(failure.Calls, "\n"); strings.Contains(calls, "hidden") {
 		t.Errorf("calls for the Go test =\n%s\nwant them without the password \"hidden\"", calls)
 	}

@@ -136,11 +136,13 @@ func (s *Supervisor) Start(ctx actor.Context) {
 		foundCluster: s.ClusterID != "", join: s.Join || s.refill, cluster: dir.Identity().ClusterID, static: s.Static,
 		quorum: s.Quorum, reports: s.Reports, known: s.Sys.Image.Load().Image, snapshotBytes: defaultSnapshotBytes, keepBytes: defaultKeepBytes,
 		now: s.Sys.Now, newTopicID: NewTopicID, logger: s.Sys.Logger, full: s.wasFull,
+		applyEntries: (*applyEntries).apply, leaderChanged: s.onLeaderChanged,
 	}
 	if s.Sys.Peers != nil {
 		links := &raftLinks{sys: s.Sys, senders: make(map[uint64]wire.BrokerID)}
 		cfg.transport, cfg.checkSender, cfg.peers, cfg.post = links, links.checkSender, s.Sys.Peers, links.post
 	}
+	s.Client.setController(wire.NoBroker) // as in a new controller actor
 	pid, err := s.Sys.Spawn(controllerName, func() actor.Actor { return newController(cfg) })
 	if err != nil {
 		s.Sys.Fail(err)
@@ -149,6 +151,15 @@ func (s *Supervisor) Start(ctx actor.Context) {
 	ctx.Watch(pid)
 	s.pid, s.since = pid, s.Sys.Now()
 	s.Client.local.set(pid)
+}
+
+// onLeaderChanged directs commands and heartbeats to a new controller. The controller actor calls it. The first heartbeat
+// is sent at once, since its reply extends the lease.
+func (s *Supervisor) onLeaderChanged(id wire.BrokerID) {
+	s.Client.setController(id)
+	if s.Sys.Peers != nil {
+		s.Sys.SendNamed(membershipName, &heartbeatNow{})
+	}
 }
 
 // Stop stops the controller actor, if it runs.

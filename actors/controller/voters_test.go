@@ -28,8 +28,10 @@ type voters struct {
 
 	mu           sync.Mutex
 	disconnected map[uint64]bool
-	snapshots    int // number of snapshots sent between voters
-	preVotes     int // number of requests for a pre-vote, including lost ones
+	snapshots    int                      // number of snapshots sent between voters
+	preVotes     int                      // number of requests for a pre-vote, including lost ones
+	delay        time.Duration            // time that a message needs from one voter to another
+	applyTime    map[uint64]time.Duration // time that each voter needs to apply entries
 }
 
 // voterTransport is the raftTransport of one voter.
@@ -49,10 +51,15 @@ func (w voterTransport) Send(m *raftpb.Message) bool {
 	if !lost && m.GetType() == raftpb.MsgSnap {
 		w.snapshots++
 	}
+	delay := w.delay
 	w.mu.Unlock()
-	if !lost {
-		// Voters on different brokers share no memory, so send a copy.
-		w.sys.Send(to.pid, &stepRaft{message: proto.CloneOf(m)})
+	step := &stepRaft{message: proto.CloneOf(m)} // voters on different brokers share no memory
+	switch {
+	case lost:
+	case delay > 0:
+		time.AfterFunc(delay, func() { w.sys.Send(to.pid, step) })
+	default:
+		w.sys.Send(to.pid, step)
 	}
 	return !lost
 }
@@ -93,6 +100,13 @@ func (v *voters) start(id uint64) {
 	v.t.Helper()
 	cfg := controllerTestConfig(v.disks[id])
 	cfg.raftID, cfg.foundCluster, cfg.transport = id, false, voterTransport{v, id}
+	cfg.applyEntries = func(m *applyEntries) *entriesApplied {
+		v.mu.Lock()
+		took := v.applyTime[id]
+		v.mu.Unlock()
+		time.Sleep(took)
+		return m.apply()
+	}
 	run := startControllerIn(v.t, v.sys, cfg)
 	v.mu.Lock()
 	v.runs[id] = run
@@ -227,7 +241,7 @@ func TestDisconnectedControllerCommitsNothingAndFollowsNewLeaderLater(t *testing
 		if next == old {
 			t.Fatalf("leader after voter %d was disconnected = %d, want another voter", old, next)
 		}
-		time.Sleep(20 * raftTickInterval) // until the old leader steps down, since it reaches no majority
+		time.Sleep(2 * raftElectionTicks * raftTickInterval) // until the old leader steps down, since it reaches no majority
 		synctest.Wait()
 		if p := <-lost; !errors.Is(p.err, wire.NotController) {
 			t.Fatalf("reply of the disconnected leader = %v, %v, want NOT_CONTROLLER", p.reply, p.err)
@@ -258,7 +272,7 @@ func TestDisconnectedControllerAnswersNoReads(t *testing.T) {
 		if next == old {
 			t.Fatalf("leader after voter %d was disconnected = %d, want another voter", old, next)
 		}
-		time.Sleep(30 * raftTickInterval)
+		time.Sleep(3 * raftElectionTicks * raftTickInterval)
 		synctest.Wait()
 		if p := <-read; !errors.Is(p.err, wire.NotController) || p.outcomeUnknown {
 			t.Fatalf("read from the disconnected leader = %v, %v, outcome unknown = %t, want NOT_CONTROLLER and a known outcome",

@@ -72,6 +72,20 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	{Name: "log.dir", Type: wire.TypeList, Unset: true, Doc: "The only directory for partitions, if log.dirs is not set."},
 	{Name: "broker.rack", Type: wire.TypeString, Unset: true, Doc: "The broker's rack. The replicas of a partition are spread over racks."},
 
+	// The cluster.
+	{
+		Name: keySessionTimeout, Type: wire.TypeInt, Default: "3000",
+		// Kafka: the default is 9000, and the value of the controller applies to all brokers.
+		Doc: "How long this broker can send no heartbeat before the controller fences it, in milliseconds. A value below 1000 counts as 1000. " +
+			"A broker whose process has ended is fenced at once.",
+	},
+	{
+		Name: keyVoters, Type: wire.TypeInt, Unset: true, validate: oneOf("3", "5"), Update: ClusterWide, ClusterOnly: true,
+		// Kafka: has no such key; the operator lists the voters.
+		Doc: "How many brokers vote on the metadata, if the cluster has that many: 3 or 5. If it is not set: three, or five from seven brokers on. " +
+			"All brokers share one value, as for min.insync.replicas.",
+	},
+
 	// New topics.
 	{
 		Name: "num.partitions", Type: wire.TypeInt, Default: "1",

@@ -9,7 +9,8 @@ import (
 // Times of heartbeats and sessions.
 const (
 	HeartbeatInterval = 250 * time.Millisecond
-	SessionTimeout    = 3 * time.Second
+	SessionTimeout    = 3 * time.Second // default of broker.session.timeout.ms
+	minSessionTimeout = 4 * HeartbeatInterval
 
 	// If gossip reports a broker as dead, the broker counts as silent once its last heartbeat with a healthy disk is older than the
 	// constant "overdue".
@@ -22,10 +23,17 @@ const (
 	stalled = 2 * HeartbeatInterval
 )
 
+const keySessionTimeout = "broker.session.timeout.ms"
+
+// SessionTimeoutOf returns the session timeout that a broker is configured with.
+func SessionTimeoutOf(l *Local) time.Duration {
+	return max(l.Millis(keySessionTimeout), minSessionTimeout)
+}
+
 // Liveness tracks for the controller which brokers are alive. This state is not in the metadata log. A new controller
 // starts a new session for every broker.
 //
-//	unfenced ── no heartbeat for SessionTimeout ──────────────────────────────> fenced
+//	unfenced ── no heartbeat for its session timeout ─────────────────────────> fenced
 //	         ── its process is gone: connections break, new ones are refused ─>
 //	         ── gossip says that it is dead, and its lease has ended ─────────>
 //	fenced   ── heartbeat, its disk works, it has applied its registration ───> unfenced
@@ -34,11 +42,18 @@ const (
 // considers another one dead sends a hint to the controller. The hint names the incarnation of the dead broker, since the
 // hint can arrive after that broker has restarted.
 //
+// Each broker names its own session timeout in its heartbeats. So the controller never ends a session before the lease that
+// belongs to it, also if the brokers have different settings.
+//
 // An unfenced broker can be silent: it may be dead, but its session has not ended yet. Such a broker is not elected.
 //
 // Only one goroutine may use a Liveness. This goroutine must call Tick at least every HeartbeatInterval, and after each
 // Hint.
 type Liveness struct {
+	// Timeout is the session timeout of the controller's own broker. It applies to the brokers that have not named theirs,
+	// but only if it is longer than SessionTimeout, on which their leases may rely.
+	Timeout time.Duration
+
 	sessions map[wire.BrokerID]*session
 	hinted   map[wire.BrokerID]time.Time // when brokers were fenced because of a hint, within the last hintWindow
 	ticked   time.Time
@@ -46,12 +61,13 @@ type Liveness struct {
 
 type session struct {
 	incarnation   wire.Incarnation
+	timeout       time.Duration
 	renewed       time.Time // start of the session, or time of the last heartbeat that reported a healthy disk
 	lastHeartbeat time.Time // zero: none since this controller began
 	refused       bool      // a hint says that the broker's process is gone
 	failed        bool      // gossip says that the broker is dead
 	disproved     bool      // a hint that the process is gone was wrong, so later ones are treated like hints from gossip
-	fencing       bool      // the controller has proposed to fence the broker
+	fencing       string    // why the controller has begun to fence the broker, or ""; the broker gets no more leases
 	fenced        bool
 	fencedSince   time.Time
 }
@@ -63,7 +79,9 @@ func NewLiveness(now time.Time) *Liveness {
 
 // Begin starts a new session for every broker. A new controller calls Begin, because it has received no heartbeats yet.
 func (l *Liveness) Begin(img *Image, now time.Time) {
-	*l = *NewLiveness(now)
+	clear(l.sessions)
+	clear(l.hinted)
+	l.ticked = now
 	l.follow(img, now)
 }
 
@@ -72,7 +90,7 @@ func (l *Liveness) follow(img *Image, now time.Time) {
 	for _, b := range img.brokers {
 		s := l.sessions[b.ID]
 		if s == nil || s.incarnation != b.Incarnation {
-			s = &session{incarnation: b.Incarnation, renewed: now}
+			s = &session{incarnation: b.Incarnation, timeout: max(l.Timeout, SessionTimeout), renewed: now}
 			l.sessions[b.ID] = s
 		}
 		if b.Fenced && !s.fenced {
@@ -101,7 +119,13 @@ func (l *Liveness) Heartbeat(m *wire.Heartbeat, img *Image, now time.Time) (wire
 	s := l.sessions[b.ID]
 	wasSilent := l.Silent(b.ID, now)
 	s.lastHeartbeat = now
-	reply.Fenced = b.Fenced || s.fencing
+	if m.Session > 0 {
+		s.timeout = max(m.Session, minSessionTimeout)
+	}
+	if b.Fenced {
+		s.fencing = ""
+	}
+	reply.Fenced = b.Fenced || s.fencing != ""
 	if s.refused {
 		s.disproved = true
 	}
@@ -138,8 +162,8 @@ func (l *Liveness) Silent(id wire.BrokerID, now time.Time) bool {
 // counts at once, unless such a hint was wrong before. Other hints count only if the session was not renewed within the
 // limit: the broker may be alive, and only disconnected from some brokers.
 //
-// To fence brokers, Tick passes leaseTerm as the limit. Until its lease ends, a disconnected leader still answers
-// consumers. If another leader were elected earlier, these consumers would miss the new leader's records.
+// To fence brokers, Tick passes at least the duration of a lease as the limit. Until its lease ends, a disconnected leader
+// still answers consumers. If another leader were elected earlier, these consumers would miss the new leader's records.
 func (s *session) gone(now time.Time, limit time.Duration) bool {
 	return s.refused && !s.disproved || (s.failed || s.refused) && now.Sub(s.renewed) > limit
 }
@@ -174,32 +198,26 @@ func (l *Liveness) Hint(h *wire.Hint) {
 }
 
 // Tick returns the commands that the controller must propose. img is the controller's speculative image, which includes
-// uncommitted entries of the metadata log.
+// uncommitted entries of the metadata log. Once Tick has decided to fence a broker, it repeats the command until img shows
+// the broker as fenced.
 func (l *Liveness) Tick(img *Image, now time.Time) []Command {
-	if gap := now.Sub(l.ticked); gap > stalled {
-		// The controller itself did not run, and so could not receive heartbeats.
-		for _, s := range l.sessions {
-			s.renewed = s.renewed.Add(gap)
-			if !s.lastHeartbeat.IsZero() {
-				s.lastHeartbeat = s.lastHeartbeat.Add(gap)
-			}
-		}
-	}
-	l.ticked = now
+	l.skipStall(now)
 	l.follow(img, now)
 	var expired, hinted []BrokerState
 	for _, b := range img.brokers {
 		s := l.sessions[b.ID]
-		state := BrokerState{ID: b.ID, Epoch: b.Epoch, Fenced: true, ShuttingDown: b.ShuttingDown}
+		state := BrokerState{ID: b.ID, Epoch: b.Epoch, Fenced: true, ShuttingDown: b.ShuttingDown, Why: s.fencing}
 		switch {
 		case b.Fenced:
-		case now.Sub(s.renewed) >= SessionTimeout:
-			state.Why = "it has sent no heartbeat for " + SessionTimeout.String()
-			if now.Sub(s.lastHeartbeat) < SessionTimeout {
+		case s.fencing != "":
+			expired = append(expired, state)
+		case now.Sub(s.renewed) >= s.timeout:
+			state.Why = "it has sent no heartbeat for " + s.timeout.String()
+			if now.Sub(s.lastHeartbeat) < s.timeout {
 				state.Why = "its disk does not respond"
 			}
 			expired = append(expired, state)
-		case s.gone(now, leaseTerm):
+		case s.gone(now, s.hintPatience()):
 			state.Why = "its process has ended"
 			if !s.refused {
 				state.Why = "it has disappeared from the network"
@@ -213,16 +231,36 @@ func (l *Liveness) Tick(img *Image, now time.Time) []Command {
 		}
 		expired = append(expired, hinted...)
 	}
-	for _, b := range img.brokers {
-		l.sessions[b.ID].fencing = false
-	}
 	for _, s := range expired {
-		l.sessions[s.ID].fencing = true
+		l.sessions[s.ID].fencing = s.Why
 	}
 	if len(expired) == 0 {
 		return nil
 	}
 	return []Command{ChangeBrokers{Brokers: expired}}
+}
+
+// hintPatience returns how long a broker that gossip reports as dead keeps its session. An operator raises the session
+// timeout so that brokers survive long pauses, and gossip must not undo that.
+func (s *session) hintPatience() time.Duration {
+	return leaseTermOf(s.timeout) + max(0, s.timeout-SessionTimeout)
+}
+
+// skipStall extends all sessions by the time in which the controller itself did not run, and so could not receive heartbeats.
+func (l *Liveness) skipStall(now time.Time) {
+	gap := now.Sub(l.ticked)
+	l.ticked = now
+	if gap <= stalled {
+		return
+	}
+	// A heartbeat may have arrived just before this tick. Its session must not begin in the future.
+	later := func(t time.Time) time.Time { return t.Add(min(gap, now.Sub(t))) }
+	for _, s := range l.sessions {
+		s.renewed = later(s.renewed)
+		if !s.lastHeartbeat.IsZero() {
+			s.lastHeartbeat = later(s.lastHeartbeat)
+		}
+	}
 }
 
 // credible() reports whether hints would fence only a few brokers within one hintWindow. Hints about many brokers probably mean

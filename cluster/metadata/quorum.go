@@ -13,6 +13,8 @@ import (
 //	registered brokers  1-2   3-6   7 or more
 //	voters               1     3     5
 //
+// If metadata.voters is 5, five brokers are enough for five voters. If it is 3, there are never more than three.
+//
 // The number of voters changes by two in one joint change of raft. So there is no step with two voters, in which the failure
 // of either voter would stop the metadata log. The first growth, from one voter to three, begins as soon as the learners have
 // the log. Until then, a failure of the only voter stops all changes of metadata.
@@ -21,14 +23,16 @@ import (
 // removed, or if the voter's raft id belongs to no broker any more. If brokers were removed from the cluster, there may be
 // more voters than the table above says. Only then are voters removed without a replacement.
 //
+// The voters are spread over the racks as evenly as the available brokers allow (quorum_racks.go).
+//
 // Raft knows only raft ids; the registrations say which broker has which id.
 //
 // A new controller begins with an empty Quorum. Only one goroutine may use it.
 type Quorum struct {
-	MaxVoters int // largest number of voters; 0 means 5
-
 	healthy map[uint64]time.Time // by raft id: since when a learner has kept up
 }
+
+const keyVoters = "metadata.voters"
 
 const (
 	standbys       = 2                // learners that are kept to replace dead voters
@@ -67,7 +71,7 @@ type VoterChange struct {
 
 // Next returns the next change, or nil if there is nothing to change or the change has to wait.
 func (q *Quorum) Next(img *Image, s RaftState, live *Liveness, now time.Time) *VoterChange {
-	g := group{img: img, state: s, live: live, now: now, target: q.target(len(img.brokers))}
+	g := group{img: img, state: s, live: live, now: now, target: img.wantedVoters(len(img.brokers))}
 	for _, m := range s.Members {
 		if m.Learner {
 			g.learners = append(g.learners, m)
@@ -79,7 +83,7 @@ func (q *Quorum) Next(img *Image, s RaftState, live *Liveness, now time.Time) *V
 	if s.Changing {
 		return nil
 	}
-	for _, next := range []func(*group) *VoterChange{q.handOverIfRemoved, q.resize, q.replace, q.standby} {
+	for _, next := range []func(*group) *VoterChange{q.handOverIfRemoved, q.resize, q.replace, q.respread, q.standby} {
 		if change := next(&g); change != nil {
 			return change
 		}
@@ -87,15 +91,16 @@ func (q *Quorum) Next(img *Image, s RaftState, live *Liveness, now time.Time) *V
 	return nil
 }
 
-func (q *Quorum) target(brokers int) int {
-	n := 5
+// wantedVoters returns how many voters the cluster should have if it has the given number of brokers.
+func (img *Image) wantedVoters(brokers int) int {
+	asked, _ := setting(img.clusterConfigs, keyVoters)
 	switch {
 	case brokers < 3:
-		n = 1
-	case brokers < 7:
-		n = 3
+		return 1
+	case asked == "5" && brokers >= 5, asked != "3" && brokers >= 7:
+		return 5
 	}
-	return min(n, cmp.Or(q.MaxVoters, 5))
+	return 3
 }
 
 // watch() updates q.healthy: for each learner, the time since which it has kept up with the log.
@@ -165,12 +170,7 @@ func (q *Quorum) candidates(g *group, wait time.Duration, voters []RaftMember) [
 // members, and the brokers that are already in the result. If two racks have the same count, the broker with replicas of fewer
 // topics comes first.
 func (g *group) spread(ids []uint64, present []RaftMember) []uint64 {
-	racks := make(map[string]int)
-	for _, m := range present {
-		if b := g.img.brokerByRaftID(m.ID); b != nil {
-			racks[b.Rack]++
-		}
-	}
+	racks := g.countByRack(present)
 	ordered := make([]uint64, 0, len(ids))
 	for rest := slices.Clone(ids); len(rest) > 0; {
 		best := slices.MinFunc(rest, func(x, y uint64) int {
@@ -307,7 +307,7 @@ func (g *group) safe(change *VoterChange) bool {
 }
 
 // standby() adds and removes learners. It keeps one learner for each voter that is still missing, and two further learners
-// (standbys).
+// (standbys). If a broker could improve the spread of the voters, and no learner can, that broker takes the place of a learner.
 func (q *Quorum) standby(g *group) *VoterChange {
 	wanted := standbys + max(0, g.target-len(g.voters))
 	change := &VoterChange{}
@@ -327,7 +327,13 @@ func (q *Quorum) standby(g *group) *VoterChange {
 			kept = append(kept, m)
 		}
 	}
-	for len(kept) > wanted {
+	room := wanted
+	helps := func(m RaftMember) bool { return g.improvesSpread(m.ID) }
+	if i := slices.IndexFunc(newcomers, g.improvesSpread); i >= 0 && !slices.ContainsFunc(kept, helps) {
+		newcomers[0], newcomers[i] = newcomers[i], newcomers[0]
+		room--
+	}
+	for len(kept) > room {
 		last := slices.IndexFunc(kept, func(m RaftMember) bool { return !g.keepsUp(m) })
 		if last < 0 {
 			last = len(kept) - 1

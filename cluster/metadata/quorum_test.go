@@ -140,7 +140,7 @@ func TestNumberOfVotersFollowsTheRegisteredBrokers(t *testing.T) {
 		})
 	}
 	q := newQuorumCluster(t, racks(9)...)
-	q.quorum.MaxVoters = 3
+	q.askForVoters("3")
 	q.settle()
 	q.expectGroup(raftIDs{101, 102, 103}, raftIDs{104, 105})
 }

@@ -40,9 +40,10 @@ type healthJSON struct {
 	Healthy           bool     `json:"healthy"`
 	OfflinePartitions int      `json:"offline_partitions"`
 	UnderReplicated   int      `json:"under_replicated"`
-	MayLose           int      `json:"may_lose"` // number of broker failures that the cluster survives, whichever brokers fail
-	Reasons           []string `json:"reasons"`  // sentences for people, most important first
-	Warnings          []string `json:"warnings"` // findings that change neither healthy nor may_lose
+	MayLose           int      `json:"may_lose"`      // number of broker failures that the cluster survives, whichever brokers fail
+	Reasons           []string `json:"reasons"`       // sentences for people, most important first
+	Warnings          []string `json:"warnings"`      // findings that change neither healthy nor may_lose
+	MayLoseRack       bool     `json:"may_lose_rack"` // the brokers are in several racks, and the cluster survives the loss of any one
 }
 
 func newCluster(std streams) *cobra.Command {
@@ -152,7 +153,8 @@ func newClusterHealth(std streams, bootstrap *string) *cobra.Command {
 cluster survives without an interruption, whichever brokers fail. The exit code is 0 if the cluster is healthy
 and 1 if not. With --wait, health waits until the cluster is healthy and survives the failure of any one broker,
 and then exits with 0. Health also lists warnings, for example of ports that any program in the network can use
-without authentication. Warnings change neither the exit code nor what --wait waits for.`,
+without authentication. If the brokers are in several racks, health says whether the cluster survives the loss of
+a rack. Warnings change neither the exit code nor what --wait waits for.`,
 		Example: "  troupe cluster health\n  troupe cluster health --wait --timeout 2m\n  troupe cluster health --json",
 		Args:    exactly(),
 	}
@@ -176,7 +178,7 @@ without authentication. Warnings change neither the exit code nor what --wait wa
 		if asJSON {
 			err = writeJSON(cmd.OutOrStdout(), healthJSON{
 				health.Healthy, health.Offline, health.UnderReplicated, health.MayLose,
-				append([]string{}, health.Reasons...), append([]string{}, health.Warnings...),
+				append([]string{}, health.Reasons...), append([]string{}, health.Warnings...), health.MayLoseRack,
 			})
 		} else {
 			err = printHealth(cmd, &health)
@@ -244,6 +246,9 @@ func printHealth(cmd *cobra.Command, health *client.Health) error {
 		out.WriteString("not healthy\n") // the reasons concern brokers, not partitions
 	default:
 		fmt.Fprintf(&out, "not healthy: %s offline, %d under-replicated\n", plural(int64(health.Offline), "partition"), health.UnderReplicated)
+	}
+	if health.MayLoseRack {
+		out.WriteString("  the cluster survives the loss of any one rack\n")
 	}
 	for _, reason := range health.Problems() {
 		fmt.Fprintf(&out, "  %s\n", reason)

@@ -21,3 +21,15 @@ func TestHealthPrintsEachWarningOnce(t *testing.T) {
 		t.Errorf("printHealth wrote %q, %v; want %q", out.String(), err, want)
 	}
 }
+
+func TestHealthSaysThatClusterSurvivesLossOfRack(t *testing.T) {
+	var (
+		out strings.Builder
+		cmd cobra.Command
+	)
+	cmd.SetOut(&out)
+	err := printHealth(&cmd, &client.Health{Healthy: true, MayLose: 1, MayLoseRack: true})
+	if want := "\n  the cluster survives the loss of any one rack\n"; err != nil || !strings.HasSuffix(out.String(), want) {
+		t.Errorf("printHealth wrote %q, %v; want it to end with %q", out.String(), err, want)
+	}
+}

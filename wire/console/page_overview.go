@@ -86,6 +86,9 @@ func noteHealth(h *wire.ClusterHealth) healthNote {
 	default:
 		n.Sentence = "The cluster is healthy, and survives the failure of any " + grouped(int64(h.MayLose)) + " brokers."
 	}
+	if h.MayLoseRack {
+		n.Sentence += " It survives the loss of any one rack."
+	}
 	if problems := h.Problems(); len(problems) > 0 {
 		n.Reason, n.More = sentence(problems[0]), problems[1:]
 	}
