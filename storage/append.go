@@ -126,7 +126,7 @@ func (l *Log) write(cfg *LogConfig, batches []byte, next wire.Offset) error {
 
 // publishAppend lets readers see batches that were just written at the end of segment s. The caller holds the mutex.
 func (l *Log) publishAppend(cfg *LogConfig, s *segment, batches []byte, next wire.Offset) {
-	for rest, position := batches, s.size; len(rest) > 0; {
+	for rest, position, end := batches, s.size, l.EndOffset(); len(rest) > 0; {
 		h, batch, after, _ := record.Next(rest) // the caller has validated the batches
 		if !s.hasFirst {
 			s.firstTimestamp, s.hasFirst = l.ageTimestamp(h.MaxTimestamp), true
@@ -134,6 +134,8 @@ func (l *Log) publishAppend(cfg *LogConfig, s *segment, batches []byte, next wir
 		s.indexes.add(&h, s.base, position, cfg.IndexIntervalBytes)
 		l.noteTime(s, &h, position)
 		l.addEpoch(&h)
+		l.noteGap(end, &h)
+		end = h.NextOffset()
 		if ofTransaction(&h) {
 			l.addTransactional(s, &h, batch)
 		}

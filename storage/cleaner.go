@@ -220,8 +220,11 @@ func (l *Log) overdue(s source, cfg *LogConfig, now time.Time) (bool, error) {
 }
 
 // tombstonesDue returns whether all tombstones and transaction markers from the last compaction have expired. A compaction
-// keeps them until delete.retention.ms has passed.
+// keeps them until delete.retention.ms has passed, and while a follower needs them.
 func (l *Log) tombstonesDue(now time.Time) bool {
+	if l.keepFrom.Load() < l.held.Load() {
+		return false
+	}
 	horizon := l.horizon.Load()
 	return horizon != record.NoTimestamp && now.UnixMilli() >= horizon && l.CleanedOffset() > wire.Offset(0)
 }

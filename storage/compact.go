@@ -64,6 +64,9 @@ type compaction struct {
 	// the marker, too.
 	emptied       bool
 	removedMarker wire.Offset // highest offset of a marker that was not copied to the new segment; NoOffset if there is none
+	keepFrom      wire.Offset // see Log.KeepDeletions
+	purged        wire.Offset // end of the tombstones and markers that were not copied to the new segment, exclusive
+	held          wire.Offset // end of the expired tombstones and markers that stay because of keepFrom, exclusive
 
 	// Reused for each batch.
 	reader   record.Reader
@@ -155,6 +158,7 @@ func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) err
 	c := &compaction{
 		log: l, cfg: *l.config.Load(), now: now, spend: spend, cleaned: l.CleanedOffset(), limit: limit, generation: generation,
 		last: l.lastBatchesBelow(limit), epochs: map[wire.Offset]bool{}, horizon: record.NoTimestamp, removedMarker: wire.NoOffset,
+		keepFrom: wire.Offset(l.keepFrom.Load()),
 	}
 	for _, e := range l.Epochs() {
 		c.epochs[e.StartOffset] = true
@@ -176,6 +180,7 @@ func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) err
 		c.horizon = max(c.horizon, c.deleteHorizon())
 	}
 	l.horizon.Store(c.horizon)
+	l.held.Store(int64(c.held))
 	l.dir.log.Debug("log compacted", "topic", l.ref.Topic, "partition", l.ref.Partition, "offset", limit,
 		"from", c.read, "to", c.written, "took", l.dir.cfg.Now().Sub(now))
 	return nil
@@ -219,6 +224,7 @@ func (l *Log) noteCleaned(limit wire.Offset, generation uint64) {
 	if l.Generation() == generation && limit > l.CleanedOffset() {
 		l.cleaned.Store(int64(limit))
 		l.dir.due.Or(dueCleaned)
+		l.dir.track(l) // for compactionFile
 	}
 }
 

@@ -49,7 +49,8 @@ func (c *compaction) keeps(b *locatedBatch, rule *keepRule, index int64) bool {
 		// Compaction removes records without a key, as in Kafka. Such records are older than the topic's setting
 		// cleanup.policy=compact, because a compacted topic refuses them.
 		return false
-	case c.record.Value == nil && b.HasDeleteHorizon() && offset < c.cleaned && c.now.UnixMilli() >= b.BaseTimestamp:
+	case c.record.Value == nil && b.HasDeleteHorizon() && offset < c.cleaned && c.now.UnixMilli() >= b.BaseTimestamp &&
+		c.removesDeletion(offset):
 		return false
 	case offset >= rule.keyedFrom && offset >= c.cleaned:
 		return rule.marked.has(index)

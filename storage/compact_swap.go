@@ -54,6 +54,9 @@ func (c *compaction) swap(group []source, o *output) error {
 	if l.closed.Load() || l.wasTruncated(c.generation) || !l.hasSegments(group) {
 		return errChanged
 	}
+	if err := c.savePurged(); err != nil {
+		return err
+	}
 	if err := o.file.Close(); err != nil {
 		return c.fatal(err)
 	}

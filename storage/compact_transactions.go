@@ -122,7 +122,7 @@ func (c *compaction) copyMarker(o *output, batch []byte, b *locatedBatch, isLast
 	horizon := c.deleteHorizon()
 	switch {
 	case spent && b.HasDeleteHorizon() && c.now.UnixMilli() >= b.BaseTimestamp:
-		if !isLast && !c.needed(&b.Header) {
+		if !isLast && !c.needed(&b.Header) && c.removesDeletion(b.BaseOffset) {
 			c.removedMarker = max(c.removedMarker, b.BaseOffset)
 			return true, nil
 		}

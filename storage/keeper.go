@@ -246,6 +246,9 @@ func (l *Log) saveForRecovery() error {
 	if err := l.saveDamage(); err != nil {
 		return err
 	}
+	if err := l.saveCompaction(); err != nil {
+		return err
+	}
 	return l.saveEpochs()
 }
 

@@ -41,6 +41,9 @@ type Log struct {
 	stable      atomic.Int64 // first offset of the oldest open transaction; see SetStableOffset
 	cleaned     atomic.Int64 // below this offset no key has more than one record
 	horizon     atomic.Int64 // latest expiry of a tombstone or transaction marker that compaction kept, ms; record.NoTimestamp: none
+	purged      atomic.Int64 // tombstones or markers may be missing below this offset; see compact_purged.go
+	keepFrom    atomic.Int64 // first offset whose tombstone or marker must not expire; see KeepDeletions
+	held        atomic.Int64 // end of the expired tombstones and markers that compaction kept because of keepFrom, exclusive
 	size        atomic.Int64
 	queued      atomic.Bool // the log is in the syncer's queue
 	failedWrite atomic.Bool // a failed write left bytes after the end of the log; the syncer will truncate them
@@ -80,6 +83,8 @@ type Log struct {
 	// The lock "saving" serialises the writes of the files that both the keeper and Close save. It is locked before the mutexes
 	// transacting and indexing.
 	saving diskLock
+	// savedCompaction is the content of the file compaction-checkpoint. The lock "saving" guards it.
+	savedCompaction compactionState
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.
 	reshaping sync.Mutex

@@ -129,8 +129,8 @@ func (d *Dir) openFiles(l *Log) error {
 	if known.hw > end {
 		d.due.Or(dueWatermarks)
 	}
-	l.cleaned.Store(int64(min(known.cleaned, end)))
-	if known.cleaned > end {
+	l.loadCompaction(known.cleaned)
+	if known.cleaned > l.CleanedOffset() {
 		d.due.Or(dueCleaned)
 	}
 	d.mu.Lock()

@@ -104,6 +104,7 @@ func (t *truncation) publish() {
 		l.start.Store(int64(t.end))
 	}
 	l.flushed.Store(min(l.flushed.Load(), int64(t.end)))
+	l.purged.Store(min(l.purged.Load(), int64(t.end)))
 	l.end.Store(int64(t.end))
 	l.flushedSize = -1
 	if l.FlushedOffset() == t.end {

@@ -29,6 +29,9 @@ func (m *Truncate) fields(c *codec) {
 	number(c, &m.To)
 	number(c, &m.LastEpoch)
 	c.bool(&m.Reset, &m.Unclean)
+	if c.more() {
+		c.bool(&m.Refill)
+	}
 }
 
 func (m *Append) fields(c *codec)   { c.byHand(9, m) }

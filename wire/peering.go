@@ -102,6 +102,9 @@ type Truncate struct {
 	LastEpoch LeaderEpoch
 	Reset     bool // delete the whole log, and start an empty one at To
 	Unclean   bool // the follower's log is from before an unclean election, so To may be below the follower's high watermark
+	// Refill means that compaction has removed tombstones or markers which the follower lacks, so the follower must copy the
+	// whole log again. Reset and Unclean are set too, so that followers of older versions obey.
+	Refill bool
 }
 
 // Append carries record batches from the leader to a follower, byte for byte as in the leader's log. Without batches, it only

@@ -232,6 +232,10 @@ func (r *replicaActor) truncate(c *replica.Truncation) {
 		r.logger.Error("records below the high watermark are lost by an unclean election",
 			"leader_epoch", r.epoch, "offset", c.To, "hw", c.Below)
 	}
+	if c.Refill {
+		r.logger.Warn("replica may have missed tombstones or transaction markers, and copies the whole log from the leader again",
+			"leader_epoch", r.epoch, "leo", from)
+	}
 	r.logger.Info("truncating log", "leader_epoch", r.epoch, "offset", c.To, "leo", from, "reset", c.Reset)
 	r.producers = nil
 	r.behavior.Become(r.truncating)

@@ -61,6 +61,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	if r.leader != nil && epoch == r.epoch {
 		begun := r.streams.follow(msg)
 		r.perform(r.leader.Changed(msg.leadership, r.sys.Now()))
+		r.log.KeepDeletions(r.leader.Needed())
 		r.publish() // the replicas that could be elected instead of this one may have changed
 		r.reportLinked(begun)
 		return
@@ -99,7 +100,10 @@ func (r *replicaActor) publish() {
 }
 
 func (r *replicaActor) onPosition(m *wire.Position) {
+	// From here on, compaction keeps the deletions that this follower lacks, in case the leader matches its log.
+	r.leader.SetPurged(r.log.KeepDeletions(min(r.leader.Needed(), m.LogEndOffset)))
 	r.perform(r.leader.Positioned(m, epochsOf(r.log), r.sys.Now()))
+	r.log.KeepDeletions(r.leader.Needed())
 	if view := r.partition.view.Load(); !slices.Equal(view.Lacking, r.leader.Lacking()) {
 		r.publish()
 	}

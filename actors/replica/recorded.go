@@ -27,6 +27,7 @@ const (
 	callLinkDown
 	callSent
 	callTick
+	callSetPurged
 )
 
 var leaderRules = recording.Rules{Package: rulesPackage, Variable: "l", Calls: recording.Calls{
@@ -39,16 +40,18 @@ var leaderRules = recording.Rules{Package: rulesPackage, Variable: "l", Calls: r
 	callPositioned: "l.Positioned(%v, knownEpoch{%d, %d}, %s)",
 	callAcknowledged: "l.Acknowledged(&wire.Appended{Sender: %d, LeaderEpoch: %d, Incarnation: %d, Run: %d, " +
 		"LogEndOffset: %d, FlushedOffset: %d, Confirmed: %t}, %s)",
-	callLinkUp:   "l.LinkUp(%d, %s)",
-	callLinkDown: "l.LinkDown(%d)",
-	callSent:     "l.Sent(%d, %d, %d)",
-	callTick:     "l.Tick(%s)",
+	callLinkUp:    "l.LinkUp(%d, %s)",
+	callLinkDown:  "l.LinkDown(%d)",
+	callSent:      "l.Sent(%d, %d, %d)",
+	callTick:      "l.Tick(%s)",
+	callSetPurged: "l.SetPurged(%d)",
 }}
 
 // recordedLeader is a replica.Leader whose calls are recorded.
 type recordedLeader struct {
 	*replica.Leader
-	calls recording.Recording
+	calls  recording.Recording
+	purged wire.Offset // last argument of SetPurged
 }
 
 func newLeader(leadership replica.Leadership, log replica.LogState, now time.Time) (l *recordedLeader, effects replica.Effects) {
@@ -83,6 +86,14 @@ func (l *recordedLeader) Synced(upTo wire.Offset) replica.Effects {
 func (l *recordedLeader) StartMoved(start wire.Offset) replica.Effects {
 	l.calls.Add(callStartMoved, time.Time{}, nil, int64(start))
 	return l.Leader.StartMoved(start)
+}
+
+func (l *recordedLeader) SetPurged(offset wire.Offset) {
+	if offset != l.purged {
+		l.purged = offset
+		l.calls.Add(callSetPurged, time.Time{}, nil, int64(offset))
+		l.Leader.SetPurged(offset)
+	}
 }
 
 func (l *recordedLeader) Positioned(m *wire.Position, log replica.Epochs, now time.Time) replica.Effects {

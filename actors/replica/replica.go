@@ -2,6 +2,7 @@ package replica
 
 import (
 	"log/slog"
+	"math"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -246,6 +247,7 @@ func (r *replicaActor) hint() wire.LeaderHint {
 func (r *replicaActor) leave(next wire.LeaderHint) {
 	if r.leader != nil {
 		r.streams.end()
+		r.log.KeepDeletions(math.MaxInt64)
 		r.failParked(wire.NotLeaderOrFollower, next)
 		r.leaveShares(next)
 		r.leader, r.proposed, r.guards = nil, nil, nil

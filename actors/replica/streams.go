@@ -235,6 +235,7 @@ func (r *replicaActor) onAppended(m *wire.Appended) {
 		}
 	}
 	r.perform(r.leader.Acknowledged(m, r.sys.Now()))
+	r.log.KeepDeletions(r.leader.Needed())
 	if s := r.streams.of(m.Sender); s != nil {
 		r.catchUp(s)
 	}

@@ -62,6 +62,8 @@ type FollowerEffects struct {
 type Truncation struct {
 	To    wire.Offset // new log end offset
 	Reset bool        // remove all records, and start an empty log at To
+	// Refill means that the follower has missed deletions, and copies the leader's log again (leader_purged.go).
+	Refill bool
 	// Below is the old high watermark if the truncation loses committed records: those in [To, Below). This happens
 	// only after an unclean election. Below is wire.NoOffset if no committed record is lost.
 	Below wire.Offset

@@ -138,8 +138,8 @@ func (f *Follower) Truncate(m *wire.Truncate, log Epochs) FollowerEffects {
 		effects.Reply = f.position()
 		return effects
 	}
-	truncation := &Truncation{To: to, Reset: m.Reset, Below: wire.NoOffset}
-	if to < f.log.HighWatermark {
+	truncation := &Truncation{To: to, Reset: m.Reset, Refill: m.Refill, Below: wire.NoOffset}
+	if to < f.log.HighWatermark && !m.Refill {
 		if !m.Unclean {
 			panic(fmt.Sprintf("replica: the leader of epoch %d truncates this log to %d, below the high watermark %d",
 				f.epoch, to, f.log.HighWatermark))

@@ -49,6 +49,7 @@ type Leader struct {
 	end           wire.Offset
 	flushed       wire.Offset
 	highWatermark wire.Offset
+	purged        wire.Offset // see leader_purged.go
 
 	followers  []follower // one for each other replica, in the order of Leadership.Replicas
 	pending    *Proposal  // proposal without a known outcome, or nil

@@ -35,6 +35,8 @@ type follower struct {
 	end, flushed wire.Offset
 	start        wire.Offset // log start offset when the log was matched
 
+	beganEmpty actorRun // last run that has reported an empty log in this leader epoch; see leader_purged.go
+
 	// The stream to the follower.
 	streaming     bool
 	sent          wire.Offset      // offset of the next record to send
@@ -176,7 +178,11 @@ func (l *Leader) Positioned(m *wire.Position, log Epochs, now time.Time) (effect
 		f.unmatch()
 		f.startLagTimer(l, now)
 	}
-	if truncate := l.compare(m, log); truncate != nil {
+	truncate := l.compare(m, log)
+	if truncate == nil && !same {
+		truncate = l.refill(f, m)
+	}
+	if truncate != nil {
 		if *truncate == f.truncate && now.Sub(f.truncateSentAt) < retryInterval {
 			return Effects{} // the same truncation was sent a short time ago
 		}

@@ -48,6 +48,7 @@ var fileKinds = slices.Concat(
 		"log-start-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
 	),
 	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
+	singleFiles("prices-0/", "compaction-checkpoint"),
 	segmentFiles(".log", ".index", ".timeindex", ".appended", ".txnindex", ".timesum", ".txnsum", ".snapshot"),
 )
 
@@ -241,7 +242,8 @@ func expectKnownKinds(t *testing.T, files diskCopy) {
 		if dir, file := path.Split(name); strings.HasSuffix(dir, "-0/") {
 			standIn = "orders-0/" + file
 		}
-		if !slices.ContainsFunc(fileKinds, func(k fileKind) bool { return k.matches(standIn) }) {
+		compacted := strings.Replace(standIn, "orders", "prices", 1)
+		if !slices.ContainsFunc(fileKinds, func(k fileKind) bool { return k.matches(standIn) || k.matches(compacted) }) {
 			t.Errorf("the data directory has %s: add its kind to fileKinds", name)
 		}
 	}
