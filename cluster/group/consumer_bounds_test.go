@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -133,5 +134,31 @@ func TestTargetAssignmentOfMemberIsLimitedToRecordSize(t *testing.T) {
 	h.stabilize(m, other)
 	if m.assigned.count()+other.assigned.count() < 2000 {
 		t.Errorf("two members have %d and %d partitions, want at least 2000 together", m.assigned.count(), other.assigned.count())
+	}
+}
+
+// The key of a record has 16 bits for the length of a member id. With a longer id, the next coordinator would lose the member.
+func TestMemberIDFitsIntoKeyOfRecord(t *testing.T) {
+	h := newConsumerHarness(t, map[string]int{"orders": 2})
+	join := func(id wire.MemberID, clientID string) *wire.ConsumerHeartbeatReply {
+		return h.ask(&wire.ConsumerHeartbeat{
+			Group: h.g.id, Member: id, ClientID: clientID, MemberEpoch: wire.MemberJoins, RebalanceTimeout: time.Minute,
+			OwnedTold: true, Subscribed: true, Topics: []string{"orders"},
+		}).(*wire.ConsumerHeartbeatReply)
+	}
+	longest := strings.Repeat("x", maxStringBytes)
+	wantError(t, join(wire.MemberID(longest+"x"), "").Err, wire.InvalidRequest)
+	wantError(t, join(wire.MemberID(longest), "").Err, wire.None)
+	if reply := join("", longest); reply.Err != nil || len(reply.Member) > maxStringBytes {
+		t.Errorf("id for a consumer with a long client id has %d bytes (%v), want at most %d", len(reply.Member), reply.Err, maxStringBytes)
+	}
+	classic := joinRequest("")
+	classic.ClientID, classic.MustKnowID = longest, true
+	if reply := h.ask(classic).(*wire.JoinedGroup); reply.Member == "" || len(reply.Member) > maxStringBytes {
+		t.Errorf("id for a classic member with a long client id has %d bytes (%v), want 1 to %d", len(reply.Member), reply.Err, maxStringBytes)
+	}
+	h.failover()
+	if got := len(h.g.consumer.members); got != 2 {
+		t.Errorf("members after a failover = %d, want 2", got)
 	}
 }

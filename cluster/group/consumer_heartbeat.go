@@ -49,6 +49,8 @@ func (g *Group) validateHeartbeat(q *wire.ConsumerHeartbeat) error {
 		return wire.Errorf(wire.InvalidRequest, "member epoch %d is invalid", epoch)
 	case epoch != wire.MemberJoins && q.Member == "":
 		return wire.Errorf(wire.InvalidRequest, "the member id is missing")
+	case len(q.Member) > maxStringBytes:
+		return wire.Errorf(wire.InvalidRequest, "the member id is longer than %d bytes", maxStringBytes)
 	case epoch == wire.StaticMemberPauses && q.Instance == "" && !g.isStaticMember(q.Member):
 		return wire.Errorf(wire.InvalidRequest, "member epoch -2 requires a static member")
 	case epoch == wire.MemberJoins && q.RebalanceTimeout <= 0:
@@ -190,7 +192,7 @@ func (c *consumerGroup) joinMember(t *turn, q *wire.ConsumerHeartbeat) (*consume
 	}
 	id := q.Member
 	if id == "" {
-		id = c.group.config.NewMemberID(cmp.Or(q.Instance, q.ClientID))
+		id = c.group.config.NewMemberID(stringWithinBytes(cmp.Or(q.Instance, q.ClientID), maxNameBytes))
 	}
 	if holder != nil {
 		return c.replaceStatic(t, holder, id), rebalanceCause{}, nil

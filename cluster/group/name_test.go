@@ -1,6 +1,7 @@
 package group
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -28,6 +29,17 @@ func TestGroupWithEmptyNameHasOffsetsButNoMembers(t *testing.T) {
 		}
 		if err := CheckName(c.named); err != nil {
 			t.Errorf("CheckName(%T with group id) = %v, want no error", c.named, err)
+		}
+	}
+}
+
+// With a longer id, the next coordinator could not read the keys of the group's records, and would lose its offsets.
+func TestGroupIDMustFitIntoKeyOfRecord(t *testing.T) {
+	for _, bytes := range []int{maxStringBytes, maxStringBytes + 1} {
+		id := wire.GroupID(strings.Repeat("g", bytes))
+		_, readable := GroupOf(encodeKey(offsetRecord, id, "orders", 0))
+		if err := CheckName(&wire.CommitOffsets{Group: id}); (err == nil) != readable {
+			t.Errorf("group id of %d bytes: error = %v, key is readable = %t; want an error only for an unreadable key", bytes, err, readable)
 		}
 	}
 }
