@@ -311,7 +311,8 @@ func TestPartitionWithOneReplicaServesIntactRecordsAfterDamage(t *testing.T) {
 func TestHealthReportsReplicasInRepairAfterDamage(t *testing.T) {
 	h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}}
 	h.addDamage(metadata.DamagedReplica{Topic: "orders", Partition: 3, Broker: 2, Condition: metadata.ReplicaRefilling})
-	want := []string{"orders/3 was damaged on broker 2: that replica copies the records from the leader again"}
+	want := []string{"orders/3 on broker 2 lacks records that it had confirmed, because its files were damaged, missing or older: " +
+		"that replica copies the records from the leader again"}
 	if got := h.reasons(); h.Healthy || !slices.Equal(got, want) {
 		t.Errorf("health = healthy %t, reasons %q, want unhealthy, reasons %q", h.Healthy, got, want)
 	}

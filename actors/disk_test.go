@@ -132,15 +132,14 @@ func TestBrokerDoesNotLeadPartitionsOfMissingDisks(t *testing.T) {
 	})
 }
 
-// truncateLog truncates the log of a topic's first partition on the disk of a stopped broker, so that synced records
-// are lost.
-func truncateLog(t *testing.T, disk *crashfs.FS, topic string) {
+// corruptHeader gives the first batch of a topic's first partition an invalid magic byte, on the disk of a stopped broker.
+func corruptHeader(t *testing.T, disk *crashfs.FS, topic string) {
 	t.Helper()
 	f, err := disk.OpenFile("/data/"+topic+"-0/00000000000000000000.log", 2, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := f.Truncate(30); err != nil {
+	if _, err := f.WriteAt([]byte{0xff}, 16); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -158,7 +157,7 @@ func TestPartitionHasNoLeaderIfItsLogCannotBeOpened(t *testing.T) {
 		}
 		for restart := range 2 { // at the second restart, the replica is already offline in the metadata
 			c.end()
-			truncateLog(t, disk, "damaged")
+			corruptHeader(t, disk, "damaged")
 			c = start(t, disk)
 			for slot, topic := range topics {
 				damaged := slot == 0

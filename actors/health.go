@@ -164,7 +164,8 @@ func (h *health) addTroubles(b *wire.ClusterBroker) {
 func (h *health) addDamage(d metadata.DamagedReplica) {
 	h.Healthy = false
 	if d.Condition == metadata.ReplicaRefilling {
-		h.add(becauseDamaged, "%s/%d was damaged on broker %d: that replica copies the records from the leader again", d.Topic, d.Partition, d.Broker)
+		h.add(becauseDamaged, "%s/%d on broker %d lacks records that it had confirmed, because its files were damaged, missing or older: "+
+			"that replica copies the records from the leader again", d.Topic, d.Partition, d.Broker)
 		return
 	}
 	h.add(becauseDamaged, "%s/%d is damaged on broker %d: it is repaired once enough other replicas are in sync; troupe log verify shows the damaged records",

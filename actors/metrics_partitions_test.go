@@ -97,7 +97,7 @@ func TestMetricsDescribeLogsAndOfflinePartitions(t *testing.T) {
 			t.Errorf("records and bytes appended to the topic = %d, %d; want 3, %d", records, bytes, len(batch))
 		}
 		c.end()
-		truncateLog(t, disk, "damaged")
+		corruptHeader(t, disk, "damaged")
 		c = start(t, disk)
 		defer c.end()
 		c.expectScraped(map[string]float64{"troupe_partitions": 3, "troupe_partitions_offline": 1})

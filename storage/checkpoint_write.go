@@ -10,6 +10,8 @@ import (
 type partitionState struct {
 	recovery, start, hw, cleaned wire.Offset
 	recovered                    bool   // the log was recovered or created since the machine started
+	missing                      bool   // the partition's directory has disappeared, and no new one was created yet
+	startAccepted                bool   // an earlier Log of this process has not lost its start; see Log.StartLost
 	log                          *Log   // nil: not open
 	lowering                     uint64 // number of the last lowering of these offsets, or 0; see noteLowering
 }
@@ -18,6 +20,7 @@ type partitionState struct {
 func (p *partitionState) update() {
 	if p.log != nil {
 		p.start, p.hw, p.cleaned = p.log.StartOffset(), p.log.watermark(), p.log.CleanedOffset()
+		p.startAccepted = !p.log.StartLost()
 	}
 }
 

@@ -62,7 +62,12 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 	name := at.String()
 	name = name[:min(len(name), maxNameBytes-len(suffix))] + suffix
 	d.mu.Lock()
-	delete(d.partitions, at)
+	if p := d.partitions[at]; mark == strayDirMark && p != nil && p.recovery > 0 {
+		// The topic id in the directory may be damaged. Then the next log of this name lacks these records.
+		d.partitions[at] = &partitionState{recovery: p.recovery, missing: true}
+	} else {
+		delete(d.partitions, at)
+	}
 	d.mu.Unlock()
 	d.noteLowering(dueAll)
 	to := filepath.Join(d.path, name)

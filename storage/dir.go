@@ -154,6 +154,7 @@ func (d *Dir) load() error {
 	if anyKey(recovery, gone) || anyKey(starts, gone) || anyKey(hws, gone) || anyKey(cleaned, gone) || anyKey(boots.logs, gone) {
 		d.noteLowering(dueAll)
 	}
+	d.keepMissing(recovery)
 	return nil
 }
 

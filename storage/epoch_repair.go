@@ -93,18 +93,21 @@ var errNoEpoch = fmt.Errorf("%w: no epoch below the recovery point", errCheckpoi
 
 // loadEpochs loads the leader epochs that begin below the recovery point. It ignores later epochs, since their batches
 // may be lost. Recovery reads the batches above the recovery point, and adds the epochs of those that still exist.
-// The result "verified" is true if the checksum of the list is valid.
-func (l *Log) loadEpochs(durable wire.Offset) (verified bool, err error) {
+// The result "first" is where the file's first epoch begins, or wire.NoOffset. "verified" is true if the checksum is valid.
+func (l *Log) loadEpochs(durable wire.Offset) (first wire.Offset, verified bool, err error) {
 	epochs, verified, err := readEpochs(l.dir.fsys, l.path)
 	if err != nil {
-		return false, err
+		return wire.NoOffset, false, err
+	}
+	if first = wire.NoOffset; len(epochs) > 0 {
+		first = epochs[0].StartOffset
 	}
 	l.epochs = slices.DeleteFunc(slices.Clone(epochs), func(e EpochStart) bool { return e.StartOffset >= durable })
 	l.epochsDirty = len(l.epochs) < len(epochs)
 	if len(l.epochs) == 0 && durable > l.segments[0].base {
-		return verified, errNoEpoch
+		return first, verified, errNoEpoch
 	}
-	return verified, nil
+	return first, verified, nil
 }
 
 // readEpochs reads the epoch file of a partition's directory. The result "verified" is true if the file's checksum is valid.

@@ -52,6 +52,7 @@ type Log struct {
 	truncating  atomic.Bool   // a truncation was requested and has not ended
 	swaps       atomic.Uint64 // number of times that compaction replaced segments
 	lostDurable atomic.Bool   // damage has destroyed records, and they are not restored yet; see salvage.go
+	startLost   atomic.Bool   // the lost records may be those before the log start; see recover_short.go
 	opened      atomic.Bool   // recovery is over, so other goroutines may use the log
 	tracked     atomic.Bool   // the log is in the keeper's list of logs to checkpoint
 

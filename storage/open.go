@@ -93,7 +93,9 @@ func (d *Dir) openFiles(l *Log) error {
 			return listErr
 		}
 		if !isUnfinished(entries) {
-			return err
+			if err := l.setAsideUnidentified(err); err != nil {
+				return err
+			}
 		}
 		err := d.saveLowering(d.lowerings.Load()) // a deleted log may have had the same name
 		if err == nil {
@@ -118,11 +120,15 @@ func (d *Dir) openFiles(l *Log) error {
 		d.partitions[name] = p
 		d.due.Or(dueBoots)
 	}
+	p.missing = false
 	known := *p
 	d.mu.Unlock()
 	sameBoot := known.recovered && d.boot != ""
 	if err := l.recover(known.recovery, known.start, sameBoot); err != nil {
 		return err
+	}
+	if l.LostDurable() && l.StartOffset() > 0 && !known.startAccepted {
+		l.startLost.Store(true) // an earlier process may have found the loss
 	}
 	end := l.EndOffset()
 	l.hw.Store(int64(min(known.hw, end)))

@@ -42,8 +42,14 @@ func loadTopicID(fsys FS, path string) (wire.TopicID, error) {
 	if err != nil {
 		return wire.TopicID{}, err
 	}
-	return parseTopicFile(content)
+	id, err := parseTopicFile(content)
+	if err != nil {
+		return id, fmt.Errorf("%w: %v", errTopicFile, err) //nolint:errorlint // the cause must not give the error a code for clients
+	}
+	return id, nil
 }
+
+var errTopicFile = errors.New("the topic id is unreadable")
 
 func parseTopicFile(content []byte) (id wire.TopicID, err error) {
 	err = errors.New("malformed " + topicFile)
@@ -61,6 +67,21 @@ func parseTopicFile(content []byte) (id wire.TopicID, err error) {
 		err = errors.New(topicFile + " has an unknown version")
 	}
 	return id, err
+}
+
+// setAsideUnidentified marks a log without a readable topic id as stray, since it may belong to an earlier topic of the same
+// name. Replication then fills a new log. For the only replica, it returns an error that says how to keep the log.
+func (l *Log) setAsideUnidentified(cause error) error {
+	switch {
+	case !isMissing(cause) && !errors.Is(cause, errTopicFile):
+		return cause
+	case !l.config.Load().Salvage:
+		return fmt.Errorf(`%w: if the directory belongs to the present topic, run "printf 'version: 0\ntopic_id: %s' > %s", and restart the broker`,
+			cause, l.ref.ID, filepath.Join(l.path, topicFile))
+	}
+	l.dir.log.Warn("log has no readable topic id; its directory gets the suffix -stray, and the records are copied from another replica",
+		"topic", l.ref.Topic, "partition", l.ref.Partition, "err", cause)
+	return l.dir.MarkStray(l.ref)
 }
 
 // isUnfinished returns whether a crash interrupted the creation of a partition's directory.

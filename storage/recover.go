@@ -15,8 +15,9 @@ import (
 // Otherwise the log is damaged, and opens only with LogConfig.Salvage. The rules for this decision are in
 // cluster/decisions/0002-torn-tail-or-corruption.md. If a crash interrupts recovery, the next recovery repeats all steps.
 type recovery struct {
-	l       *Log
-	durable wire.Offset // recovery point
+	l            *Log
+	durable      wire.Offset // recovery point, but at least the base offset of the first segment
+	checkpointed wire.Offset // recovery point
 	// sameBoot is set if the log was created or recovered after the last start of the machine and the last mount of the
 	// volume. Since then, no unsynced data was lost, unless a write to the disk failed.
 	sameBoot  bool
@@ -44,21 +45,20 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	defer func() { l.damage = damaged }()
 	if len(l.segments) == 0 {
 		if durable > 0 {
-			if err := l.reportLoss(newSegment(0), 0, 0, errors.New("all segments are missing")); err != nil {
+			if err := l.reportShort(newSegment(0), 0, 0, errNoSegments); err != nil {
 				return err
 			}
 		}
 		l.segments = []*segment{newSegment(0)}
 		return l.removeSnapshots(func(offset wire.Offset) bool { return offset > 0 })
 	}
-	r := recovery{l: l, durable: max(durable, l.segments[0].base), sameBoot: sameBoot}
+	r := recovery{l: l, durable: max(durable, l.segments[0].base), checkpointed: durable, sameBoot: sameBoot}
 	// If a segment ends at the recovery point, the scan begins with that segment. It may have been sealed after the
 	// last checkpoint, and then its index files may be incomplete.
 	first := l.segmentIndex(max(r.durable-1, l.segments[0].base))
-	verified, epochsErr := l.loadEpochs(r.durable)
-	if verified && len(l.epochs) > 0 {
-		// The first epoch in the epoch file begins at the log start. This file may be newer than the checkpoint of the log start.
-		start = max(start, l.epochs[0].StartOffset)
+	firstEpoch, verified, epochsErr := l.loadEpochs(r.durable)
+	if start, err = r.findStart(start, firstEpoch, verified); err != nil {
+		return err
 	}
 	r.epochs.log = l
 	// Do not read the segments below the log start. A power cut can undo the removal of some of these segments and not
@@ -71,7 +71,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	if end < r.durable {
 		// If scan() has truncated the log, it has also reported the loss.
 		if !r.truncated {
-			if err := l.reportLoss(l.active(), l.active().size, end, errors.New("the log ends below its recovery point")); err != nil {
+			if err := l.reportShort(l.active(), l.active().size, end, errEndMissing); err != nil {
 				return err
 			}
 		}
@@ -107,7 +107,11 @@ func (r *recovery) scan(first int) (end wire.Offset, err error) {
 	l := r.l
 	for i := first; i < len(l.segments); i++ {
 		s := l.segments[i]
-		if i > first && s.base != end {
+		// The only replica keeps the segments after a missing one. Readers get an error for the offsets between them.
+		keepsGap := s.base > end && s.base <= r.durable && !l.config.Load().Salvage
+		if i > first && keepsGap {
+			_ = l.corruption(newSegment(end), 0, end, errMissing) // logs and counts the damage
+		} else if i > first && s.base != end {
 			// Each segment must begin where the segment before it ends. But a power cut can lose batches above the
 			// recovery point, and leave a later segment.
 			if s.base > end && s.base > r.durable && !r.sameBoot {
@@ -255,7 +259,13 @@ func (r *recovery) handleInvalid(i int, f *openFile, w *walker, h *record.Header
 		damaged = !torn && !writeBackFailed(f)
 	}
 	if damaged {
-		err := l.reportLoss(s, w.pos, w.next, reason)
+		report := l.reportLoss
+		if short, err := r.endsShort(i, f, w, h, reason); err != nil {
+			return err
+		} else if short {
+			report = l.reportShort
+		}
+		err := report(s, w.pos, w.next, reason)
 		if err == nil {
 			err = l.setAside(i+1, w.next, damagedSuffix)
 		}

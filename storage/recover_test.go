@@ -110,8 +110,8 @@ func TestRecoveryTruncatesTornTailAndKeepsCorruptBytes(t *testing.T) {
 		"a bit flips above the recovery point":                      {above, flip, testBoot, -1},
 		"a bit flips above the recovery point, after a power cut":   {above, flip, "boot-2", 22},
 		"a bit flips, on a machine without boot ids":                {above, flip, "", 22},
-		"the file ends below the recovery point":                    {durable, cut(0), testBoot, -1},
-		"the file ends below the recovery point, after a power cut": {durable, cut(0), "boot-2", -1},
+		"the file ends below the recovery point":                    {durable, cut(0), testBoot, 6},
+		"the file ends below the recovery point, after a power cut": {durable, cut(0), "boot-2", 6},
 	} {
 		for _, segmentBytes := range []int64{1 << 20, 500} {
 			if segmentBytes == 500 && (strings.Contains(name, "garbage") || test.batch == durable) {
@@ -134,6 +134,12 @@ func TestRecoveryTruncatesTornTailAndKeepsCorruptBytes(t *testing.T) {
 				}
 				if err != nil || l.EndOffset() != test.ends {
 					t.Fatalf("OpenLog = %v, %v; want a log that ends at %d", l, err, test.ends)
+				}
+				if l.LostDurable() != (test.batch == durable) {
+					t.Fatalf("LostDurable = %t, want true only for records below the recovery point", l.LostDurable())
+				}
+				if l.LostDurable() {
+					return
 				}
 				if !strings.Contains(logged, "level=INFO msg=\"torn") || strings.Contains(logged, "level=WARN") ||
 					strings.Contains(logged, "CORRUPT_MESSAGE") || strings.Contains(logged, "UNSUPPORTED_FOR_MESSAGE_FORMAT") {
@@ -210,7 +216,7 @@ func TestRecoveryCanBeRepeated(t *testing.T) {
 	}
 }
 
-func TestOpenLogRejectsMissingSegments(t *testing.T) {
+func TestOpenLogReportsMissingSegments(t *testing.T) {
 	k := kill(t, 500)
 	names, err := filepath.Glob(filepath.Join(k.path, testRef().String(), "*"+logSuffix))
 	if err != nil {
@@ -221,8 +227,8 @@ func TestOpenLogRejectsMissingSegments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if l, _, err := k.open(t, testBoot); !errors.Is(err, wire.CorruptMessage) {
-		t.Fatalf("OpenLog without the segments = %v, %v; want %v", l, err, wire.CorruptMessage)
+	if l, _, err := k.open(t, testBoot); err != nil || !l.LostDurable() {
+		t.Fatalf("OpenLog without the segments returned %v, want a log that has lost durable records", err)
 	}
 }
 

@@ -247,6 +247,10 @@ func TestCheckpointsAboveLogEndAreLowered(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	// Without a checksum, as in the release 2002bb9, the epoch file does not overrule the checkpoint.
+	if err := os.Remove(filepath.Join(path, testRef().String(), epochSumFile)); err != nil {
+		t.Fatal(err)
+	}
 	l := openLog(t, openDir(t, path), testLogConfig())
 	if l.StartOffset() != 20 || l.CheckpointedHighWatermark() != 20 {
 		t.Fatalf("start and high watermark = %d, %d; want 20, the end of the log, for both", l.StartOffset(), l.CheckpointedHighWatermark())

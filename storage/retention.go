@@ -204,8 +204,8 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	l.trimEpochs(l.StartOffset())
 	l.mu.Unlock()
 	l.dir.due.Or(dueStarts)
+	l.dir.track(l) // first, so that the keeper saves the epochs before it removes the files
 	l.discard(dropped)
-	l.dir.track(l)
 	l.dir.log.Info("segments removed by retention", "topic", l.ref.Topic, "partition", l.ref.Partition, "segments", n, "offset", l.StartOffset())
 	return l.StartOffset(), n, nil
 }

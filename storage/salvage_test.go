@@ -148,8 +148,11 @@ func TestOpenLogAcceptsLossOnlyWithSalvage(t *testing.T) {
 			segments := durableLog(t, fsys, h)
 			end := damage.do(t, fsys, segments)
 			var corrupt *storage.CorruptionError
-			if _, err := openSession(fsys, "boot-2", h.clone()); !errors.As(err, &corrupt) {
-				t.Fatalf("OpenLog of a damaged log returned %v, want a CorruptionError", err)
+			// A log that is only short opens without Salvage, too: see TestShortLogOpensAndReportsLoss.
+			if short := strings.HasSuffix(damage.name, "missing") || strings.HasSuffix(damage.name, "empty"); !short {
+				if _, err := openSession(fsys, "boot-2", h.clone()); !errors.As(err, &corrupt) {
+					t.Fatalf("OpenLog of a damaged log returned %v, want a CorruptionError", err)
+				}
 			}
 			s := salvaged(t, fsys, h, end)
 			if !s.log.LostDurable() {

@@ -102,6 +102,7 @@ func (t *truncation) publish() {
 	l.dropDamage(func(_ damagePosition, offset wire.Offset) bool { return offset >= t.end || t.reset })
 	if t.reset {
 		l.start.Store(int64(t.end))
+		l.AcceptStart()
 	}
 	l.flushed.Store(min(l.flushed.Load(), int64(t.end)))
 	l.purged.Store(min(l.purged.Load(), int64(t.end)))

@@ -73,7 +73,8 @@ func (c *controller) decideHeld(ctx actor.Context) {
 	c.registerFenced(msg)
 	env := metadata.Env{
 		Now: c.cfg.now(), Self: c.cfg.self, NewTopicID: c.cfg.newTopicID, Static: c.cfg.static, Silent: c.silent(),
-		Voters: slices.Concat(c.confState.GetVoters(), c.confState.GetVotersOutgoing()),
+		JustStarted: c.justStarted(),
+		Voters:      slices.Concat(c.confState.GetVoters(), c.confState.GetVotersOutgoing()),
 	}
 	c.deciding = &decideCommand{propose: msg, image: c.next, index: c.proposedUpTo + 1, env: env, since: c.overseer.since}
 	ctx.Send(c.decider, c.deciding)

@@ -100,6 +100,19 @@ func (c *controller) silent() func(wire.BrokerID) bool {
 	return func(id wire.BrokerID) bool { return !heard[id] }
 }
 
+// justStarted returns Env.JustStarted, or nil if this broker runs alone. Another goroutine may call the function.
+func (c *controller) justStarted() func(wire.BrokerID) bool {
+	live := c.overseer.liveness
+	if live == nil {
+		return nil
+	}
+	settled := make(map[wire.BrokerID]bool)
+	for _, b := range c.next.Brokers() {
+		settled[b.ID] = !live.JustStarted(b.ID)
+	}
+	return func(id wire.BrokerID) bool { return !settled[id] }
+}
+
 // brokersIn returns the brokers that a command changes.
 func brokersIn(command metadata.Command) (ids []wire.BrokerID) {
 	if change, ok := command.(metadata.ChangeBrokers); ok {

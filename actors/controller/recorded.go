@@ -28,16 +28,15 @@ func (d *decider) Recordings() []*recording.Recording {
 	if len(snapshot) > maxRecordedImage {
 		return nil
 	}
-	static, silent := make(map[string]string), make(map[wire.BrokerID]bool)
+	static, silent, started := make(map[string]string), make(map[wire.BrokerID]bool), make(map[wire.BrokerID]bool)
 	for name, value := range m.env.Static {
 		if key, known := metadata.LookupBrokerKey(name); known && !key.Sensitive {
 			static[name] = value
 		}
 	}
-	if m.env.Silent != nil {
-		for _, b := range m.image.Brokers() {
-			silent[b.ID] = m.env.Silent(b.ID)
-		}
+	for _, b := range m.image.Brokers() {
+		silent[b.ID] = m.env.Silent != nil && m.env.Silent(b.ID)
+		started[b.ID] = m.env.JustStarted != nil && m.env.JustStarted(b.ID)
 	}
 	literal := func(value any) string { return recording.Literal(rules, value) }
 	return []*recording.Recording{recording.Of(rules, []string{
@@ -47,6 +46,7 @@ func (d *decider) Recordings() []*recording.Recording {
 		fmt.Sprintf("env := Env{Now: %s, Self: %d, Static: %s}", literal(m.env.Now), m.env.Self, literal(static)),
 		"silent, topics := " + literal(silent) + ", byte(0)",
 		"env.Silent = func(id wire.BrokerID) bool { return silent[id] }",
+		"env.JustStarted = func(id wire.BrokerID) bool { return " + literal(started) + "[id] }",
 		"env.NewTopicID = func() wire.TopicID { topics++; return wire.TopicID{topics} }",
 		"decision := command.Decide(image, env)",
 		"_ = Note(image, command, decision.Records, env, env.Now)",

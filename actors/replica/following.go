@@ -116,7 +116,7 @@ func (r *replicaActor) publishCommitted() {
 func (r *replicaActor) followerLog() replica.FollowerLog {
 	return replica.FollowerLog{
 		Start: r.log.StartOffset(), End: r.log.EndOffset(), Flushed: r.log.FlushedOffset(),
-		HighWatermark: r.log.CheckpointedHighWatermark(), LastEpoch: r.log.LastEpoch(),
+		HighWatermark: r.log.CheckpointedHighWatermark(), LastEpoch: r.log.LastEpoch(), StartLost: r.log.StartLost(),
 	}
 }
 
@@ -206,6 +206,12 @@ func (r *replicaActor) performFollower(effects replica.FollowerEffects) {
 	if effects.Truncation != nil {
 		r.truncate(effects.Truncation)
 	}
+	if effects.Refused {
+		r.refuseTruncation()
+	}
+	if effects.StartAccepted {
+		r.log.AcceptStart()
+	}
 	if effects.Advanced {
 		r.log.SetHighWatermark(effects.HighWatermark)
 	}
@@ -218,6 +224,14 @@ func (r *replicaActor) performFollower(effects replica.FollowerEffects) {
 	if effects.Reply != nil && r.upstream != nil {
 		_ = r.sys.Remotes.Post(r.upstream, r.self.Id, effects.Reply) // if the reply is lost, the leader asks again when the link is up
 	}
+}
+
+// refuseTruncation makes the broker report a leader that lacks committed records. The leader repeats its Truncate until it
+// is replaced, and so the report is repeated, too.
+func (r *replicaActor) refuseTruncation() {
+	r.logger.Error("leader lacks committed records; this replica keeps them, and asks the controller for another leader",
+		"leader_epoch", r.epoch, "peer", r.follower.Leader(), "hw", r.follower.HighWatermark())
+	r.sys.Send(r.owner, &truncationRefused{tp: r.partition.TP, epoch: r.epoch})
 }
 
 func (r *replicaActor) onFollowerSynced(msg *logSynced) {

@@ -30,6 +30,7 @@ import (
 //	host_dirs.go         which log is in which directory
 //	host_answers.go      holds back answers until partitions can be used
 //	host_reports.go      reports where logs end, when the controller needs to know
+//	host_short.go        replicas that lack records which they had confirmed
 //	host_damage.go       reports damaged and repaired replicas
 type Host struct {
 	HostConfig
@@ -116,6 +117,8 @@ func (h *Host) Receive(ctx actor.Context) bool {
 		h.onDirOffline(ctx, msg)
 	case *tailLost:
 		h.onTailLost(msg)
+	case *truncationRefused:
+		h.onTruncationRefused(msg)
 	case *replicaCondition:
 		h.onReplicaCondition(msg)
 	case *conditionReported:
@@ -143,7 +146,9 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 	if registration, ok := image.Registration(h.Sys.Self); !h.registered && ok && registration.Incarnation == h.Sys.Incarnation {
 		h.registered = true
 		h.adoptLogs(image)
+		h.forgetMissingLogs(image)
 		h.warnOfMissingDirs(image)
+		h.warnOfShortReplicas(image)
 		delta = metadata.Diff(metadata.NewImage(), image.Image)
 	}
 	if h.registered {

@@ -4,21 +4,16 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/wire"
 )
 
 // This file reports the log end offsets of this broker's replicas to the controller. The controller needs them after a
-// recovery of the cluster, and before an unclean election. This file also reports replicas that have lost flushed
-// records.
+// recovery of the cluster, and before it elects a replica that is not in the ISR.
 
 // The type reported is the outcome of a report to the controller.
 type reported struct{ err error }
 
 // reportTick makes the broker actor check again whether the controller waits for a report.
 type reportTick struct{}
-
-// tailLost informs the broker actor that a log has lost records that were flushed.
-type tailLost struct{ tp wire.TopicPartition }
 
 const (
 	// maxReported is the largest number of replicas in one report, and so in one entry of the metadata log.
@@ -42,9 +37,11 @@ func (h *Host) reportLogEnds(image *metadata.Local) {
 		log := part.Log()
 		h.unreported = h.unreported || log == nil
 		if log != nil && len(command.Replicas) < maxReported {
-			command.Replicas = append(command.Replicas, metadata.ReportedReplica{
-				Topic: tp.Topic, Partition: tp.Partition, LastEpoch: log.LastEpoch(), End: log.EndOffset(),
-			})
+			report := metadata.ReportedReplica{Topic: tp.Topic, Partition: tp.Partition, LastEpoch: log.LastEpoch(), End: log.EndOffset()}
+			if log.StartLost() {
+				report.LostBelow = log.StartOffset()
+			}
+			command.Replicas = append(command.Replicas, report)
 		}
 	}
 	if len(command.Replicas) == 0 {
@@ -78,12 +75,4 @@ func (h *Host) onReported(msg *reported) {
 func (h *Host) onReportTick() {
 	h.reporting = false
 	h.reportLogEnds(h.Sys.Image.Load())
-}
-
-// onTailLost informs the controller that a replica has lost flushed records. The partition counts as ready only after the
-// controller has answered.
-func (h *Host) onTailLost(msg *tailLost) {
-	h.Controller.Report(metadata.LoseTails{
-		Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replicas: []wire.TopicPartition{msg.tp},
-	}, func() { h.Sys.Send(h.self, &partitionReady{tp: msg.tp}) })
 }

@@ -71,6 +71,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	}
 	r.leave(wire.NoHint)
 	r.epoch = epoch
+	r.log.AcceptStart()
 	var effects replica.Effects
 	r.leader, effects = newLeader(msg.leadership, replica.LogState{
 		Start: r.log.StartOffset(), End: r.log.EndOffset(), Flushed: r.log.FlushedOffset(),

@@ -138,7 +138,7 @@ const (
 	callFollowerSynced
 )
 
-const followerLog = "FollowerLog{Start: %d, End: %d, Flushed: %d, HighWatermark: %d, LastEpoch: %d}"
+const followerLog = "FollowerLog{Start: %d, End: %d, Flushed: %d, HighWatermark: %d, LastEpoch: %d, StartLost: %t}"
 
 var followerRules = recording.Rules{Package: rulesPackage, Variable: "f", Calls: recording.Calls{
 	callNewFollower: "f, _ := NewFollower(%v, %d, %d, " + followerLog + ", %t, %t)",
@@ -164,7 +164,7 @@ func newFollower(
 	f = new(recordedFollower)
 	f.calls.Begin(&followerRules, nil, now)
 	f.calls.Add(callNewFollower, time.Time{}, self, int64(leader), int64(epoch), int64(log.Start), int64(log.End), int64(log.Flushed), int64(log.HighWatermark),
-		int64(log.LastEpoch), recording.Bool(fsync), recording.Bool(confirmed))
+		int64(log.LastEpoch), recording.Bool(log.StartLost), recording.Bool(fsync), recording.Bool(confirmed))
 	f.Follower, effects = replica.NewFollower(self, leader, epoch, log, fsync, confirmed)
 	f.calls.Created(f.Follower)
 	return f, effects
@@ -182,7 +182,8 @@ func (f *recordedFollower) Truncate(m *wire.Truncate, log replica.Epochs) replic
 }
 
 func (f *recordedFollower) Truncated(log replica.FollowerLog) replica.FollowerEffects {
-	f.calls.Add(callTruncated, time.Time{}, nil, int64(log.Start), int64(log.End), int64(log.Flushed), int64(log.HighWatermark), int64(log.LastEpoch))
+	f.calls.Add(callTruncated, time.Time{}, nil, int64(log.Start), int64(log.End), int64(log.Flushed), int64(log.HighWatermark), int64(log.LastEpoch),
+		recording.Bool(log.StartLost))
 	return f.Follower.Truncated(log)
 }
 

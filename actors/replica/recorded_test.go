@@ -61,7 +61,7 @@ func failingLeader(now time.Time) (r *replicaActor, reason any) {
 	return r, nil
 }
 
-// failingFollower follows for a while, until another leader truncates committed records.
+// failingFollower follows for a while, until the end of its log decreases.
 func failingFollower(now time.Time) (r *replicaActor, reason any) {
 	defer func() { reason = recover() }()
 	r = new(replicaActor)
@@ -80,6 +80,7 @@ func failingFollower(now time.Time) (r *replicaActor, reason any) {
 	log := replica.FollowerLog{End: 999, Flushed: 999, HighWatermark: r.follower.HighWatermark(), LastEpoch: 4}
 	r.follower, _ = newFollower(self, 3, 5, log, true, true, now)
 	r.follower.Truncate(&wire.Truncate{LeaderEpoch: 5, Incarnation: 12, Run: 1, To: 7, LastEpoch: 4}, epochEnds{LeaderEpoch: 4, EndOffset: 999})
+	r.follower.Written(&wire.Append{}, 7, 4)
 	return r, nil
 }
 

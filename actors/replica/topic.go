@@ -120,6 +120,8 @@ func (t *topicActor) Receive(ctx actor.Context) {
 		t.onReplicaReady(ctx, msg)
 	case *conditionChanged:
 		t.onConditionChanged(ctx, msg)
+	case *truncationRefused:
+		ctx.Send(t.broker, msg)
 	case *actor.Terminated:
 		t.onTerminated(ctx, msg.Who)
 	case *logClosed:
@@ -315,15 +317,15 @@ func (t *topicActor) onReplicaReady(ctx actor.Context, msg *replicaReady) {
 		return
 	}
 	t.examine(ctx, s)
+	if msg.lost {
+		ctx.Send(t.broker, &tailLost{tp: s.assignment.partition.TP})
+		return
+	}
 	if s.assignment.leads {
 		if msg.epoch < s.assignment.leadership.LeaderEpoch {
 			return // the log is open, but the replica does not lead yet; it sends another replicaReady once it leads
 		}
 		s.assignment.partition.admission.open(s.pid)
-	}
-	if msg.lost {
-		ctx.Send(t.broker, &tailLost{tp: s.assignment.partition.TP})
-		return
 	}
 	ctx.Send(t.broker, &partitionReady{tp: s.assignment.partition.TP})
 }

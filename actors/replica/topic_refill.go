@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -17,14 +19,14 @@ type conditionChanged struct {
 func (t *topicActor) onConditionChanged(ctx actor.Context, msg *conditionChanged) {
 	if s := t.slots[msg.partition]; s != nil && s.run == msg.run && !s.offline && !t.stopping {
 		if log := s.assignment.partition.Log(); log != nil {
-			ctx.Send(t.broker, &replicaCondition{s.assignment.partition.TP, conditionOf(log)})
+			ctx.Send(t.broker, &replicaCondition{s.assignment.partition.TP, s.assignment.conditionOf(log)})
 		}
 	}
 }
 
 // examine() reports the condition of a replica's log to the broker actor, if the metadata image has another condition.
 func (t *topicActor) examine(ctx actor.Context, s *slot) {
-	if log := s.assignment.partition.Log(); log != nil && conditionOf(log) != s.assignment.condition {
+	if log := s.assignment.partition.Log(); log != nil && s.assignment.conditionOf(log) != s.assignment.condition {
 		t.onConditionChanged(ctx, &conditionChanged{s.assignment.partition.TP.Partition, s.run})
 	}
 }
@@ -56,12 +58,13 @@ func (t *topicActor) beginRefill(ctx actor.Context, s *slot) bool {
 }
 
 // conditionOf returns ReplicaDamaged for a log with damaged records, and ReplicaRefilling for a log that must still get
-// lost records from the leader. For any other log it returns ReplicaWhole.
-func conditionOf(log *storage.Log) metadata.ReplicaCondition {
+// lost records from the leader. For any other log it returns ReplicaWhole. If only the controller knows of the loss, the
+// replica is refilling until it is in the ISR again.
+func (a *assignment) conditionOf(log *storage.Log) metadata.ReplicaCondition {
 	switch {
 	case log.Damaged():
 		return metadata.ReplicaDamaged
-	case log.LostDurable():
+	case log.LostDurable(), a.condition == metadata.ReplicaRefilling && !slices.Contains(a.leadership.ISR, a.leadership.Self):
 		return metadata.ReplicaRefilling
 	}
 	return metadata.ReplicaWhole

@@ -24,7 +24,7 @@ type Partition struct {
 	Reports   []wire.BrokerReport
 	States    []wire.ReplicaState // of the replicas whose brokers have answered
 	Damaged   []wire.BrokerID     // replicas with damaged records
-	Refilling []wire.BrokerID     // replicas that were damaged, and copy the records from the leader again
+	Refilling []wire.BrokerID     // replicas that lack records which they had confirmed, and copy the records from the leader again
 }
 
 // Diagnose explains whether clients can use the partition, whether all replicas are in sync, and whether it is slow.
@@ -94,7 +94,13 @@ func (p *Partition) unavailable() wire.Finding {
 	case p.Leader == wire.NoBroker:
 		because("%s has no leader.", partitionName(p.Topic, p.Number))
 		causes = p.eligible()
-		if len(causes) == 1 {
+		for _, id := range p.Refilling {
+			because("%s", lacksConfirmed(id))
+		}
+		if len(p.ISR)+len(p.ELR) == 0 && len(causes) > 1 {
+			because("No replica is known to have all committed records. The most complete one leads once %s have reported their logs.", brokerNames(causes))
+			causes = p.stoppedFirst(causes)
+		} else if len(causes) == 1 {
 			because("Only broker %d may lead: any other broker could lack committed records.", causes[0])
 		} else if len(causes) > 1 {
 			because("Only %s may lead: any other broker could lack committed records.", brokerNames(causes))
@@ -142,6 +148,23 @@ func (p *Partition) eligible() []wire.BrokerID {
 	return slices.Compact(ids)
 }
 
+// stoppedFirst sorts brokers so that those that do not serve clients come first.
+func (p *Partition) stoppedFirst(ids []wire.BrokerID) []wire.BrokerID {
+	var stopped, serving []wire.BrokerID
+	for _, id := range ids {
+		if slices.ContainsFunc(p.Brokers, func(b wire.ClusterBroker) bool { return b.ID == id && b.Standing.Serves() }) {
+			serving = append(serving, id)
+		} else {
+			stopped = append(stopped, id)
+		}
+	}
+	return append(stopped, serving...)
+}
+
+func lacksConfirmed(id wire.BrokerID) string {
+	return fmt.Sprintf("Broker %d lacks records that it had confirmed: its files were damaged, missing or older.", id)
+}
+
 // behind() explains why a replica is not in sync.
 func (p *Partition) behind(id wire.BrokerID) wire.Finding {
 	f := wire.Finding{Chain: []string{fmt.Sprintf("The replica on broker %d %s.", id, p.lacks(id))}}
@@ -182,12 +205,14 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 		}
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d (%s) does not answer the other brokers: %s.", id, b.ClusterAddress, reason))
 		f.Advice = fmt.Sprintf("Look at the process of broker %d and at its network.", id)
+	case p.Leader == wire.NoBroker:
+		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d is running. The controller compares its log with those of the other replicas.", id))
+		f.Advice = "Start the brokers of the other replicas."
 	case slices.Contains(p.Damaged, id):
 		f.Chain = append(f.Chain, fmt.Sprintf("Some records on broker %d are damaged. The replica is repaired once enough other replicas are in sync.", id))
 		f.Advice = "Check the disk: it has returned other bytes than those that were written."
 	case slices.Contains(p.Refilling, id):
-		f.Chain = append(f.Chain,
-			fmt.Sprintf("Some records on broker %d were damaged. The broker copies them from the leader again.", id))
+		f.Chain = append(f.Chain, lacksConfirmed(id)+" The broker copies them from the leader again.")
 		f.Advice = fmt.Sprintf("Wait, and check the disk of broker %d.", id)
 	default:
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d is running, and copies the missing records from the leader.", id))

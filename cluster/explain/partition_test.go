@@ -38,6 +38,12 @@ func TestPartitionDiagnosisNamesCauseAndCommand(t *testing.T) {
 			[]string{"Clients cannot use orders/0.", "has no leader", "Only broker 2 may lead", "Broker 2 (10.0.0.2:7946) is not running"},
 			"troupe cluster health",
 		},
+		"the only running replica is short": {
+			wire.Partition{Leader: wire.NoBroker, LastKnownELR: ids(1, 2, 3), Offline: ids(3)},
+			1, func(p *Partition) { p.Refilling, p.Brokers[2].Standing = ids(1), wire.BrokerFenced }, wire.StateProblem,
+			[]string{"Broker 1 lacks records that it had confirmed", "The most complete one leads", "Broker 3 (10.0.0.3:7946) is not running"},
+			"troupe cluster health",
+		},
 		"no replica may lead": {
 			wire.Partition{Leader: wire.NoBroker},
 			1, nil, wire.StateProblem,

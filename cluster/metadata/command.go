@@ -22,7 +22,10 @@ type Env struct {
 	// Silent reports whether an unfenced broker is possibly dead. The controller does not elect such a broker. If Silent is nil, no
 	// broker is silent.
 	Silent func(wire.BrokerID) bool
-	Voters []uint64 // raft ids of the voters of the metadata log
+	// JustStarted reports whether a broker has started a short time ago, so that its disk may have been replaced by an older
+	// copy. If JustStarted is nil, no broker has.
+	JustStarted func(wire.BrokerID) bool
+	Voters      []uint64 // raft ids of the voters of the metadata log
 	// Static is the configuration that the controller was started with. It has the defaults of new topics.
 	// Commands must not change it.
 	Static map[string]string
@@ -48,7 +51,7 @@ type Decision struct {
 const MetadataVersion = "metadata.version"
 
 // LatestMetadataVersion is the level of metadata.version in a new cluster.
-const LatestMetadataVersion = 6
+const LatestMetadataVersion = 7
 
 // versionReports is the first metadata version in which brokers report the log end offsets of their replicas for an unclean election.
 // In earlier versions, an unclean election takes the first usable replica.
@@ -69,6 +72,10 @@ const versionShares = 5
 // versionDeadLetters is the first metadata version with dead letter topics. Such a topic gets copies of the records that a
 // share group could not process. Older brokers make no such copies.
 const versionDeadLetters = 6
+
+// versionShortReplicas is the first metadata version in which the last known ELR can have all replicas. Older controllers
+// would elect any of them. Brokers that support this version also list their starts in their log directories.
+const versionShortReplicas = 7
 
 // refused() returns a decision that changes nothing, with err as the reply.
 func refused(err error) Decision { return Decision{Reply: err} }

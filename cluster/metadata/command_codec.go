@@ -48,6 +48,7 @@ const (
 	CommandAlterQuotas           CommandKind = 29
 	CommandAlterCredentials      CommandKind = 30
 	CommandCompleteRegistration  CommandKind = 31
+	CommandRefuseTruncation      CommandKind = 32
 )
 
 // Limits of commands and replies, in bytes.
@@ -100,6 +101,7 @@ var commandCodecs = [256]struct {
 	CommandAlterQuotas:           {command[AlterQuotas], errorsReply},
 	CommandAlterCredentials:      {command[AlterCredentials], errorsReply},
 	CommandCompleteRegistration:  {command[CompleteRegistration], errorReply},
+	CommandRefuseTruncation:      {command[RefuseTruncation], errorReply},
 }
 
 // command() writes or reads commands of type T.

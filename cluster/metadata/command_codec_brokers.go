@@ -30,6 +30,9 @@ func (c *RegisterBroker) fields(f *codec) {
 	texts(f, &c.Replaced)
 	number(f, &c.MetadataVersion)
 	list(f, &c.Endpoints, endpoint)
+	if f.includes(len(c.Starts) > 0) {
+		list(f, &c.Starts, (*DirectoryStarts).fields)
+	}
 }
 
 func (c *ChangeBrokers) fields(f *codec) {
@@ -68,6 +71,9 @@ func (c *ReportReplicas) fields(f *codec) {
 		number(f, &m.Partition)
 		number(f, &m.LastEpoch)
 		number(f, &m.End)
+		if f.includes(m.LostBelow != 0) {
+			number(f, &m.LostBelow)
+		}
 	})
 }
 

@@ -1,5 +1,7 @@
 package metadata
 
+import "github.com/troupe-mq/troupe/wire"
+
 // The type rules decides the next state of the partitions of one topic.
 type rules struct {
 	availability availabilityFunc // of each replica, after the change that is being decided
@@ -9,6 +11,8 @@ type rules struct {
 	waitsFor     waitsFor
 	reports      func(p *partition, replica int) (ReplicaReport, bool)
 	damaged      func(p *partition) ReplicaSet // replicas that cannot read all committed records
+	started      func(wire.BrokerID) bool      // Env.JustStarted
+	comparesAll  bool                          // whether all replicas compare their logs once none is complete
 }
 
 // waitsFor says which replicas must have reported their log ends before one of them is elected.
@@ -24,6 +28,7 @@ func (img *Image) rulesOf(t *topic, env Env, of availabilityFunc) rules {
 	return rules{
 		availability: env.withSilence(of), minISR: img.minISR(t), unclean: img.uncleanElection(t),
 		needsReports: img.metadataVersion() >= versionReports, reports: img.reportOf, damaged: img.damagedOf,
+		started: env.JustStarted, comparesAll: img.metadataVersion() >= versionShortReplicas,
 	}
 }
 
@@ -68,11 +73,12 @@ func (r *rules) requiredISR(p *partition) int { return p.requiredISR(r.minISR) }
 //
 //  1. the first usable replica in the ISR;
 //  2. if the ISR has no candidate, a replica in the ELR, which becomes the only replica in the ISR;
-//  3. if the ELR is empty too, the replica in the last known ELR: see markIncomplete. This election is unclean;
+//  3. if the ELR is empty too, a replica in the last known ELR: see markIncomplete and markShort. This election is unclean;
 //  4. if the topic allows unclean elections, the replica with the most complete log.
 //
 // Within the ISR or the ELR, a damaged replica is elected only if no intact one can lead. A replica on a silent broker is
 // not elected. If no other replica can lead, the partition waits until the broker sends a heartbeat or is fenced.
+// Steps 2 and 3 can wait until the replicas have reported their logs: see chooseFrom.
 func (r *rules) elect(p *partition) {
 	p.leaderEpoch++
 	p.unclean = false
@@ -85,11 +91,11 @@ func (r *rules) elect(p *partition) {
 		candidates = p.lastKnownELR
 		p.unclean = true
 	}
-	if p.leader = r.firstUsable(p, candidates&^r.damaged(p)); p.leader == noLeader {
-		p.leader = r.firstUsable(p, candidates)
-	}
-	if p.leader == noLeader && r.firstAtLeast(p, candidates, silent) != noLeader {
-		p.unclean = false
+	var waits bool
+	p.leader, waits = r.chooseFrom(p, candidates)
+	maySoonLead := r.firstUsable(p, candidates) == noLeader && r.firstAtLeast(p, candidates, silent) != noLeader
+	if waits || maySoonLead {
+		p.unclean, p.awaiting = false, p.awaiting || waits
 		return
 	}
 	if r.unclean && r.needsReports && p.leader == noLeader {
@@ -97,7 +103,7 @@ func (r *rules) elect(p *partition) {
 	}
 	switch {
 	case p.leader != noLeader:
-	case p.awaiting:
+	case p.awaiting && r.unclean, p.recovered():
 		p.leader = r.mostComplete(p)
 		p.unclean = true
 	case r.unclean:
@@ -155,9 +161,20 @@ func (r *rules) leaveISR(p *partition, leaving ReplicaSet) {
 // then empty, the replica becomes the last known ELR. It can still be elected, but this election is unclean.
 func (p *partition) markIncomplete(member ReplicaSet) {
 	had := p.isr | p.elr
-	p.removeFromSets(member)
+	p.isr &^= member
+	p.elr &^= member
 	if had&member != 0 && p.isr|p.elr == 0 {
 		p.lastKnownELR = member
+	}
+}
+
+// markShort is markIncomplete for a replica whose disk has lost durable records. If no complete replica is left, any other
+// replica may have more records than this one. So all replicas form the last known ELR.
+func (r *rules) markShort(p *partition, member ReplicaSet) {
+	last := p.isr|p.elr == member
+	p.markIncomplete(member)
+	if last && r.comparesAll {
+		p.lastKnownELR = p.all()
 	}
 }
 

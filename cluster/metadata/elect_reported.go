@@ -5,7 +5,7 @@ package metadata
 // their reports. A topic may be changed to allow unclean elections when some of its partitions already have no leader. Then
 // ElectReported begins these elections. The controller sends this command regularly while a partition has no leader. The reply is nil.
 type ElectReported struct {
-	// Patient makes the command skip the partitions that wait for reports. In all other partitions without a leader, the
+	// Patient makes the command skip the partitions that wait for reports after a recovery. In all other partitions without a leader, the
 	// command elects as if no topic allowed unclean elections. The controller sets Patient when a silent broker sends a
 	// heartbeat again: this broker can now lead partitions. A new controller always sets Patient at first, to give
 	// unavailable brokers time to return.
@@ -23,7 +23,7 @@ func (c ElectReported) Decide(img *Image, env Env) Decision {
 			r.unclean = false
 		}
 		for p := range t.all {
-			if p.leader != noLeader || c.Patient && p.awaiting || len(changes) == MaxPartitionsPerRequest {
+			if p.leader != noLeader || c.Patient && p.recovered() || len(changes) == MaxPartitionsPerRequest {
 				continue
 			}
 			wasAwaiting := p.awaiting

@@ -191,6 +191,8 @@ func (n *noting) why(id wire.BrokerID) string {
 		return "they did not get or flush the newest records in time"
 	case ReportSlowDisks:
 		return slowDisk
+	case LoseTails, RefuseTruncation:
+		return "a replica lacks records that it had confirmed"
 	case ElectLeaders:
 		return "an operator has requested it"
 	case BalanceLeaders:

@@ -70,6 +70,8 @@ type session struct {
 	fencing       string    // why the controller has begun to fence the broker, or ""; the broker gets no more leases
 	fenced        bool
 	fencedSince   time.Time
+	readyAt       time.Time // first heartbeat after the broker has opened its logs; zero: none
+	settled       bool      // comparisonWait has passed since readyAt
 }
 
 // NewLiveness returns a Liveness without brokers.
@@ -136,19 +138,40 @@ func (l *Liveness) Heartbeat(m *wire.Heartbeat, img *Image, now time.Time) (wire
 		reply.Err = wire.Errorf(wire.KafkaStorageError, "broker %d reports a disk that does not respond: the broker will be fenced", m.Sender)
 	}
 	state := BrokerState{ID: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: m.ShuttingDown}
-	if m.DiskHealthy && !state.ShuttingDown && m.Applied >= b.RegisteredAt() {
+	ready := m.Applied >= b.RegisteredAt()
+	if m.DiskHealthy && !state.ShuttingDown && ready {
 		state.Fenced = false
 	}
+	settles := ready && s.settle(now)
 	if b.ShuttingDown {
 		reply.MayStop = img.mayStop(b)
 	}
 	switch {
 	case state.Fenced != b.Fenced || state.ShuttingDown != b.ShuttingDown:
 		return reply, ChangeBrokers{Brokers: []BrokerState{state}}
-	case wasSilent:
+	case wasSilent || settles:
 		return reply, ElectReported{Patient: true} // partitions may have waited for this broker
 	}
 	return reply, nil
+}
+
+// comparisonWait is how long a replica in the ELR waits after the start of its broker for a second one to compare logs with.
+const comparisonWait = 5 * time.Second
+
+// settle handles a heartbeat of a broker that has opened its logs. It returns true once, when comparisonWait has passed.
+func (s *session) settle(now time.Time) bool {
+	if s.readyAt.IsZero() {
+		s.readyAt = now
+	}
+	before := s.settled
+	s.settled = now.Sub(s.readyAt) >= comparisonWait
+	return s.settled && !before
+}
+
+// JustStarted reports whether this controller has known a broker process as ready for less than comparisonWait.
+func (l *Liveness) JustStarted(id wire.BrokerID) bool {
+	s := l.sessions[id]
+	return s == nil || !s.settled
 }
 
 // Silent reports whether a broker may be dead: this controller has received no recent heartbeat, or other brokers have

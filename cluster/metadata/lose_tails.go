@@ -31,8 +31,8 @@ func (c LoseTails) Decide(img *Image, env Env) Decision {
 			continue // the replica is neither in the ISR nor in the ELR, or it is listed twice
 		}
 		seen[tp] = true
-		p.markIncomplete(member)
 		r := img.rulesOf(t, env, img.availability)
+		r.markShort(&p, member)
 		changes = append(changes, r.next(&p))
 	}
 	return Decision{Records: partitionsChanged(changes)}

@@ -57,6 +57,9 @@ func (r *ReplicaReport) fields(f *codec) {
 	r.PartitionRef.fields(f)
 	number(f, &r.LastEpoch)
 	number(f, &r.End)
+	if f.includes(r.LostBelow != 0) {
+		number(f, &r.LostBelow)
+	}
 }
 
 func (ref *PartitionRef) fields(f *codec) {

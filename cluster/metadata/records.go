@@ -235,6 +235,7 @@ type ReplicaReport struct {
 	PartitionRef
 	LastEpoch wire.LeaderEpoch
 	End       wire.Offset
+	LostBelow wire.Offset // see ReportedReplica
 }
 
 // ReplicaConditions says that the logs of some replicas of a broker are damaged, under repair, or whole again. Older

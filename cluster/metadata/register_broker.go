@@ -43,6 +43,8 @@ type RegisterBroker struct {
 	// Endpoints has the address of each listener for clients, sorted by listener. Host and Port repeat one of these
 	// addresses, because brokers of older versions do not know the field Endpoints.
 	Endpoints []wire.Endpoint
+	// Starts shows which directories are older copies: see register_outdated.go. It is empty if the broker is too old.
+	Starts []DirectoryStarts
 }
 
 // RegisteredBroker answers a RegisterBroker.
@@ -85,7 +87,12 @@ func (c RegisterBroker) Decide(img *Image, env Env) Decision {
 		RaftID: c.RaftID, Fenced: c.Fenced, MetadataVersion: c.MetadataVersion, Endpoints: slices.Clone(c.Endpoints),
 	}}
 	if old != nil {
-		records = append(records, partitionsChanged(c.replicas(img, env, old))...)
+		outdated := c.outdatedReplicas(img, old)
+		if len(outdated) > 0 {
+			short := &ReplicaConditions{Broker: c.ID, Epoch: old.Epoch, Condition: ReplicaRefilling, Replicas: outdated}
+			records = slices.Insert(records, 0, Record(short)) // the new registration keeps the conditions
+		}
+		records = append(records, partitionsChanged(c.replicas(img, env, old, outdated))...)
 	}
 	return Decision{Records: records, Reply: RegisteredBroker{ID: c.ID}}
 }
@@ -186,12 +193,12 @@ func (c RegisterBroker) repeats(old *Registration) bool {
 // replicas() returns the new states of all partitions with a replica on the broker. A replica is complete if it has all
 // committed records. The restart of the broker has these effects on its replicas:
 //
-//   - With durability=fsync, a replica stays complete after any restart, unless the disk lost data.
+//   - With durability=fsync, a replica stays complete after any restart, unless the disk lost data or is an older copy.
 //   - With durability=replicated, a replica stays complete unless the machine restarted.
 //   - If all disks of the broker are new, its replicas are empty.
 //   - A replica in a missing directory stays complete, but cannot lead until the broker registers with this directory.
 //   - A replica that failed before the restart is usable again.
-func (c RegisterBroker) replicas(img *Image, env Env, old *broker) []PartitionChange {
+func (c RegisterBroker) replicas(img *Image, env Env, old *broker, outdated []PartitionRef) []PartitionChange {
 	wiped := !slices.ContainsFunc(c.Directories, old.has)
 	rebooted := c.BootID == "" || c.BootID != old.BootID
 	registered := Registration{Directories: registeredDirectories(old.Directories, c.Directories)}
@@ -223,7 +230,9 @@ func (c RegisterBroker) replicas(img *Image, env Env, old *broker) []PartitionCh
 		switch member := p.member(c.ID); {
 		case wiped, (p.isr|p.elr)&^member != 0 && lost(&p):
 			p.displace(member, &registered)
-		case rebooted && t.replicated, damaged[wire.TopicPartition{Topic: t.id, Partition: p.number}]:
+		case contains(outdated, p.ref()), damaged[wire.TopicPartition{Topic: t.id, Partition: p.number}]:
+			r.markShort(&p, member)
+		case rebooted && t.replicated:
 			p.markIncomplete(member)
 		default:
 			r.leaveISR(&p, member)
@@ -237,7 +246,7 @@ func (c RegisterBroker) replicas(img *Image, env Env, old *broker) []PartitionCh
 // that may be the only complete one stays in the lost directory, because the directory may work again. Once another replica
 // is elected uncleanly, the broker requests a new directory with MoveReplica.
 func (p *partition) displace(member ReplicaSet, to *Registration) {
-	last := (p.isr|p.elr|p.lastKnownELR)&member != 0 && (p.isr|p.elr)&^member == 0
+	last := p.isr|p.elr|p.lastKnownELR == member
 	p.removeFromSets(member)
 	if last {
 		p.lastKnownELR = member

@@ -14,7 +14,7 @@ type ReplicaCondition uint8
 const (
 	ReplicaWhole     ReplicaCondition = iota
 	ReplicaDamaged                    // some committed records cannot be read
-	ReplicaRefilling                  // the replica has truncated its log at the damage, and copies the records from the leader
+	ReplicaRefilling                  // the replica lacks records that it had confirmed, and copies them from the leader
 )
 
 // ReportDamage reports the condition of replicas. A broker sends this command when it has found damage in the logs of its

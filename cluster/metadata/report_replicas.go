@@ -17,7 +17,12 @@ import (
 //
 // Each broker reports the log ends of its replicas. The most complete log is the one whose last batch has the highest leader
 // epoch. If several logs have this epoch, it is the one with the highest log end offset. Records that the new leader lacks are
-// lost, and the election is marked as unclean.
+// lost, and the election is marked as unclean. The elections of elect_compared.go use the same reports.
+
+// compareLogs returns a positive number if this report describes a more complete log than the other one.
+func (r ReplicaReport) compareLogs(other ReplicaReport) int {
+	return cmp.Or(cmp.Compare(r.LastEpoch, other.LastEpoch), cmp.Compare(r.End, other.End), cmp.Compare(other.LostBelow, r.LostBelow))
+}
 
 // The type report is a ReplicaReport with the broker that has the replica.
 type report struct {
@@ -36,7 +41,7 @@ func (rep *report) fields(f *codec) {
 	f.structure(rep.ReplicaReport.fields)
 }
 
-// awaitsReports returns true if a partition needs an unclean election, which waits until the replicas have
+// awaitsReports returns true if the election of a partition waits until the replicas have
 // reported their log ends.
 func (img *Image) awaitsReports(ref PartitionRef) bool {
 	t := img.topic(ref.Topic)
@@ -94,7 +99,7 @@ func (r *rules) mostComplete(p *partition) int8 {
 		case !known && waitsFor != noReplicas:
 			return noLeader
 		case !known:
-		case best == noLeader || cmp.Or(cmp.Compare(rep.LastEpoch, farthest.LastEpoch), cmp.Compare(rep.End, farthest.End)) > 0:
+		case best == noLeader || rep.compareLogs(farthest) > 0:
 			best, farthest = int8(i), rep
 		}
 	}
@@ -121,6 +126,7 @@ type ReportedReplica struct {
 	Partition int32
 	LastEpoch wire.LeaderEpoch // leader epoch of the last batch; NoEpoch if the log is empty
 	End       wire.Offset      // log end offset
+	LostBelow wire.Offset      // log start offset if the disk has lost the records before it; otherwise 0
 }
 
 // Decide implements Command.
@@ -139,7 +145,7 @@ func (c ReportReplicas) Decide(img *Image, env Env) Decision {
 			continue
 		}
 		seen[p.ref()] = true
-		newest := ReplicaReport{PartitionRef: p.ref(), LastEpoch: m.LastEpoch, End: m.End}
+		newest := ReplicaReport{PartitionRef: p.ref(), LastEpoch: m.LastEpoch, End: m.End, LostBelow: m.LostBelow}
 		rec.Reports = append(rec.Reports, newest)
 		r := img.rulesOf(t, env, img.availability)
 		r.reports = func(p *partition, replica int) (ReplicaReport, bool) {
@@ -148,8 +154,8 @@ func (c ReportReplicas) Decide(img *Image, env Env) Decision {
 			}
 			return img.reportOf(p, replica)
 		}
-		if r.mostComplete(&p) != noLeader {
-			changes = append(changes, r.next(&p))
+		if change := r.next(&p); p.leader != noLeader {
+			changes = append(changes, change)
 		}
 	}
 	if len(rec.Reports) == 0 {

@@ -57,7 +57,7 @@ type state struct {
 	count          uint8      // number of replicas
 	leader         int8       // index of the leader among the replicas, or noLeader
 	unclean        bool
-	awaiting       bool // an unclean election waits until the replicas have reported their log ends
+	awaiting       bool // the election waits until the replicas have reported their log ends
 }
 
 const noLeader int8 = -1

@@ -49,6 +49,10 @@ type FollowerEffects struct {
 	Sync bool
 	// Truncation is what to remove from the log, or nil. After the removal, the actor calls Follower.Truncated.
 	Truncation *Truncation
+	// Refused means that the leader has requested a truncation of committed records. The actor reports this to the controller.
+	Refused bool
+	// StartAccepted means that the leader lacks the records before this log's start, too. See FollowerLog.StartLost.
+	StartAccepted bool
 	// Reply is for the leader: a *wire.Position or a *wire.Appended.
 	Reply wire.PeerMessage
 	// Advanced means that the high watermark has advanced to HighWatermark.

@@ -20,6 +20,9 @@ type FollowerLog struct {
 	Start, End, Flushed wire.Offset
 	HighWatermark       wire.Offset      // last known value
 	LastEpoch           wire.LeaderEpoch // leader epoch of the last batch, even if it was deleted; NoEpoch without one
+	// StartLost means that the disk has lost the records before Start. A log grows only at its end, so the follower replaces
+	// the whole log if the leader still has some of these records (follower_start.go).
+	StartLost bool
 }
 
 // Follower has the rules of a replica that follows in one leader epoch.
@@ -113,10 +116,16 @@ func (f *Follower) Probe(m *wire.Probe) FollowerEffects {
 //
 // A matched follower rejects a truncation. The exception is a Reset to an offset at the end of the log or beyond: such
 // a Reset removes only records below the leader's log start offset.
+//
+// A follower also refuses to truncate committed records, unless an unclean election has lost them. The disk of such a leader
+// has lost records without a sign, so the controller must elect another leader.
 func (f *Follower) Truncate(m *wire.Truncate, log Epochs) FollowerEffects {
 	effects := noEffects()
 	if !f.accepts(m.LeaderEpoch, m.Incarnation, m.Run) || m.To < 0 {
 		return effects
+	}
+	if f.log.StartLost {
+		return f.compareStart(m.To)
 	}
 	to := m.To
 	if !m.Reset {
@@ -141,8 +150,8 @@ func (f *Follower) Truncate(m *wire.Truncate, log Epochs) FollowerEffects {
 	truncation := &Truncation{To: to, Reset: m.Reset, Refill: m.Refill, Below: wire.NoOffset}
 	if to < f.log.HighWatermark && !m.Refill {
 		if !m.Unclean {
-			panic(fmt.Sprintf("replica: the leader of epoch %d truncates this log to %d, below the high watermark %d",
-				f.epoch, to, f.log.HighWatermark))
+			effects.Refused = true
+			return effects
 		}
 		truncation.Below = f.log.HighWatermark
 	}
@@ -172,6 +181,9 @@ func (f *Follower) Append(m *wire.Append) (apply bool, effects FollowerEffects) 
 	effects = noEffects()
 	if !f.accepts(m.LeaderEpoch, m.Incarnation, m.Run) {
 		return false, effects
+	}
+	if f.log.StartLost {
+		return false, f.compareStart(m.LogStartOffset)
 	}
 	if m.PrevOffset != f.log.End || m.PrevEpoch != f.log.LastEpoch {
 		if f.matched {
@@ -237,7 +249,7 @@ func (f *Follower) Synced(upTo wire.Offset) FollowerEffects {
 // accepts() reports whether the follower handles a message: the message has this epoch and is for this run of the actor,
 // and no truncation is in progress.
 func (f *Follower) accepts(epoch wire.LeaderEpoch, incarnation wire.Incarnation, run uint64) bool {
-	return epoch == f.epoch && incarnation == f.self.Incarnation && run == f.self.Run && !f.truncating
+	return epoch == f.epoch && incarnation == f.self.Incarnation && run == f.run() && !f.truncating
 }
 
 // safeEnd returns the end of the records that are safe on this replica. The follower reports no other records, because the leader
@@ -249,10 +261,14 @@ func (f *Follower) position() wire.PeerMessage {
 	if f.leader == wire.NoBroker {
 		return nil
 	}
+	log, run := f.log, f.run()
+	if log.StartLost {
+		log = FollowerLog{LastEpoch: wire.NoEpoch}
+	}
 	return &wire.Position{
 		Sender: f.self.Broker, Topic: f.self.Topic, Partition: f.self.Partition,
-		LeaderEpoch: f.epoch, Incarnation: f.self.Incarnation, Run: f.self.Run,
-		LastEpoch: f.log.LastEpoch, LogStartOffset: f.log.Start, LogEndOffset: f.log.End, FlushedOffset: f.log.Flushed,
+		LeaderEpoch: f.epoch, Incarnation: f.self.Incarnation, Run: run,
+		LastEpoch: log.LastEpoch, LogStartOffset: log.Start, LogEndOffset: log.End, FlushedOffset: log.Flushed,
 		Confirmed: f.confirmed,
 	}
 }

@@ -257,15 +257,14 @@ func TestFollowerResetsEmptyLogToClearItsLastEpoch(t *testing.T) {
 	checkTruncation(t, f.Truncate(reset(8), epochs{end: 8}).Truncation, nil)
 }
 
-func TestFollowerPanicsOnTruncateBelowHighWatermark(t *testing.T) {
+func TestFollowerRefusesTruncateBelowHighWatermark(t *testing.T) {
 	own := log(3, 5)
 	f := following(5, own, 4)
-	defer func() {
-		if recover() == nil {
-			t.Fatal("Truncate to 3 with high watermark 4 returned, want a panic")
+	for _, m := range []*wire.Truncate{truncate(3, 3), reset(0)} {
+		if effects := f.Truncate(m, own); !effects.Refused || effects.Truncation != nil || effects.Reply != nil {
+			t.Fatalf("effects of %+v with high watermark 4 = %+v, want only a refusal", m, effects)
 		}
-	}()
-	f.Truncate(truncate(3, 3), own)
+	}
 }
 
 func TestFollowerReportsCommittedRecordsLostInUncleanElection(t *testing.T) {

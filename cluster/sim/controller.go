@@ -51,6 +51,7 @@ func (c *controller) env() metadata.Env {
 			// While w.truths is empty, the cluster is being created. No broker has sent a heartbeat yet, but none counts as silent.
 			return len(c.w.truths) > 0 && c.w.mutant != SilentBrokerLeads && c.live.Silent(id, c.now())
 		},
+		JustStarted: func(id wire.BrokerID) bool { return c.w.mutant != ElectWithoutComparing && c.live.JustStarted(id) },
 	}
 }
 

@@ -100,6 +100,7 @@ type disk struct {
 	damaged   bool // the record at damagedAt cannot be read
 	damagedAt wire.Offset
 	refilling bool // the log was truncated at the damaged record, and the replica has not been in the ISR since then
+	startLost bool // the disk has lost the oldest records; see replica.FollowerLog
 }
 
 // losePower keeps the synced batches, and a random number of the unsynced ones.
@@ -171,6 +172,7 @@ func (r *replicaActor) requestTruncation(to wire.Offset, reset bool, done func()
 	w.At(w.syncTime(), &r.process.Process, func() {
 		if reset {
 			l.cache.reset(to)
+			l.startLost = false
 		} else {
 			l.cache.truncate(to)
 		}

@@ -40,6 +40,8 @@ func (w *World) fault() {
 		on(p.SlowImages, w.slowImages),
 		on(p.Reassign, w.reassign),
 		on(p.Damage, w.damage),
+		on(p.GoBack, w.goBack),
+		on(p.LoseOldest, w.loseOldest),
 	)
 }
 

@@ -27,6 +27,10 @@ type machine struct {
 	lostData    bool     // the machine may have lost committed records, and its broker has not registered since then
 	keptDown    bool     // the machine must not start a process
 	clockRate   float64  // seconds of the machine's clock in one simulated second
+
+	starts    []wire.Incarnation // incarnations that have started with the disk
+	snapshot  *snapshot          // older copy of the disk, or nil
+	unnoticed bool               // the disk went back in time without a sign, so its replicas can be in an ELR
 }
 
 func newMachine(w *World, id wire.BrokerID) *machine {
@@ -35,6 +39,7 @@ func newMachine(w *World, id wire.BrokerID) *machine {
 		m.clockRate = 0.95 + 0.1*w.Random.Float64()
 	}
 	m.replaceDisks()
+	m.starts = []wire.Incarnation{m.incarnation}
 	return m
 }
 
@@ -42,7 +47,7 @@ func (m *machine) replaceDisks() {
 	if m.directory == 0 || m.w.mutant != WipeUnnoticed {
 		m.directory++
 	}
-	m.disks = nil
+	m.disks, m.snapshot = nil, nil
 	for range m.w.profile.Partitions {
 		m.disks = append(m.disks, &disk{})
 	}
@@ -62,6 +67,7 @@ func (m *machine) start(creating bool) {
 	}
 	if !creating {
 		m.incarnation++
+		m.starts = append(m.starts, m.incarnation)
 	}
 	p := &process{
 		machine: m, incarnation: m.incarnation, linked: make(map[wire.BrokerID]int),
@@ -131,12 +137,14 @@ func (m *machine) losePower() {
 }
 
 func (m *machine) registration() metadata.RegisterBroker {
-	return metadata.RegisterBroker{
+	r := metadata.RegisterBroker{
 		ID: m.id, Incarnation: m.incarnation, Directories: []metadata.DirectoryID{m.directoryID()},
 		Host: "127.0.0.1", Port: 9092, ClusterAddress: "127.0.0.1:7946",
 		BootID: fmt.Sprint("boot-", m.boots), RaftID: uint64(m.id)<<16 + uint64(m.directory), Fenced: true,
 		MetadataVersion: metadata.LatestMetadataVersion,
 	}
+	m.reportDisk(&r)
+	return r
 }
 
 func (m *machine) directoryID() metadata.DirectoryID {

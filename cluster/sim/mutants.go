@@ -46,6 +46,9 @@ const (
 	CountByArrival              Mutant = "count-by-arrival"
 	AskISROnly                  Mutant = "ask-isr-only"
 	AskCommittedOnly            Mutant = "ask-committed-only"
+	OlderCopyUnnoticed          Mutant = "older-copy-unnoticed"
+	ElectWithoutComparing       Mutant = "elect-without-comparing"
+	LostStartKept               Mutant = "lost-start-kept"
 )
 
 // Mutants has all mutants of this simulation.
@@ -130,6 +133,18 @@ var Mutants = play.Mutants[Profile]{
 		// With these settings, the leader can be alone in the ISR, and learn late that the controller has added another replica.
 		p.MinISR, p.SlowImages, p.FalseHints = 1, true, true
 	}},
+	{Name: OlderCopyUnnoticed, Does: "a broker registers with an older copy of its disk as if it were the newest", Focus: goingBack},
+	{Name: ElectWithoutComparing, Does: "the controller elects a restarted replica from the ELR without comparing logs", Focus: goingBack},
+	{Name: LostStartKept, Does: "a replica that has lost its oldest records joins the ISR without them", Focus: func(p *Profile) {
+		*p = withoutFaults(p)
+		p.LoseOldest = true
+	}},
+}
+
+// goingBack replaces disks by older copies, also while all brokers are down.
+func goingBack(p *Profile) {
+	*p = withoutFaults(p)
+	p.FaultEvery, p.GoBack, p.Kill, p.Outage = time.Second, true, true, true
 }
 
 // withoutFaults returns a profile with the times and producers of p, and with no kind of fault enabled.

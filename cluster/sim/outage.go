@@ -24,6 +24,7 @@ func (w *World) outage() {
 	missing := w.machines[w.Random.IntN(len(w.machines))]
 	missing.keptDown = true
 	w.note(missing, "stays down")
+	w.goBackUnnoticed(w.machines[w.Random.IntN(len(w.machines))], missing)
 	for _, m := range w.machines {
 		w.At(w.Between(20*time.Millisecond, 2*time.Second), nil, func() { m.start(false) })
 	}

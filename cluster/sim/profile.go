@@ -24,6 +24,7 @@ type Profile struct {
 	ChangeMinISR, DeleteRecords, Hostile, SlowDisks bool
 	SlowImages, HoldProposals, Skew, Full           bool // metadata images and ISR proposals are delayed, clocks differ in speed, links are full
 	LateCallbacks, Reassign, Damage                 bool
+	GoBack, LoseOldest                              bool // a disk goes back in time, or loses its oldest records
 	NoController                                    bool // there is no controller for a while, as if a majority of the voters had failed
 	Isolate                                         bool // brokers are disconnected from the controller and other brokers, but not from clients
 
@@ -79,6 +80,7 @@ func drawProfile(random *rand.Rand, focus Mutant) Profile {
 			p.Replicas, p.MinISR = 2, 1
 		}
 	}
+	p.GoBack, p.LoseOldest = half(), seldom()
 	Mutants.Focus(focus, &p)
 	return p
 }

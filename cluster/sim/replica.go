@@ -58,7 +58,7 @@ func (r *replicaActor) stop() {
 func (r *replicaActor) lead(leadership replica.Leadership) {
 	r.note("leads in epoch %d, ISR %v", leadership.LeaderEpoch, leadership.ISR)
 	r.epoch, r.leaderID, r.ledBefore = leadership.LeaderEpoch, r.machine().id, false
-	r.follower, r.mutated = nil, mutation{}
+	r.follower, r.mutated, r.log.startLost = nil, mutation{}, false
 	r.w.truths[r.partition].addLeader(r)
 	r.loadProducers()
 	c := &r.log.cache
@@ -118,6 +118,7 @@ func (r *replicaActor) followerLog() replica.FollowerLog {
 	c := &r.log.cache
 	return replica.FollowerLog{
 		Start: c.start, End: c.end, Flushed: r.log.flushed, HighWatermark: r.watermark, LastEpoch: c.lastEpoch(),
+		StartLost: r.log.startLost,
 	}
 }
 
@@ -228,6 +229,12 @@ func (r *replicaActor) performFollowing(effects replica.FollowerEffects) {
 	}
 	if t := effects.Truncation; t != nil {
 		r.truncate(t)
+	}
+	if effects.Refused { // no simulated fault gets a leader elected that lacks committed records
+		r.w.Violate("p%d: broker %d is told to truncate below its high watermark %d", r.partition, r.machine().id, r.watermark)
+	}
+	if effects.StartAccepted {
+		r.log.startLost = false
 	}
 	if effects.Advanced {
 		r.watermark = effects.HighWatermark

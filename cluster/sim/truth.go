@@ -221,6 +221,9 @@ func (t *truth) checkCandidate(m *machine) {
 	if m.lostData {
 		return // the machine lost records: its broker cannot lead before it registers, and the registration reports the loss
 	}
+	if m.unnoticed && contains(t.w.controller.partition(t.number).ELR, m.id) {
+		return // the controller compares this log with another one before an election
+	}
 	c := &m.disks[t.number].cache
 	if !t.w.profile.Replicated {
 		c = &m.disks[t.number].durable

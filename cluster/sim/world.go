@@ -36,6 +36,7 @@ type Stats struct {
 	Kills, PowerLosses, Wipes, Pauses, Partitions        int64
 	ControllerFailovers, ActorRestarts, Fences, Shutdown int64
 	Reassignments, Damages, Refills, Outages             int64
+	Restores, UnnoticedRestores, LostStarts              int64
 	NoController, Inquiries                              int64
 	ServedByInquiry                                      int64 // how often the checks found that a leader without a lease answers clients
 	Lapses                                               int64 // how often the checks found that a replaced leader does not answer clients

@@ -101,7 +101,7 @@ func (n *Node) newRegistration() (metadata.RegisterBroker, error) {
 		MetadataVersion: metadata.LatestMetadataVersion,
 		ID:              id, Incarnation: n.incarnation, Directories: directories, Replaced: replaced,
 		Host: main.Host, Port: main.Port, Endpoints: endpoints,
-		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[keyRack], BootID: boot, Fenced: true,
+		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[keyRack], BootID: boot, Fenced: true, Starts: n.recordStart(),
 	}, nil
 }
 

@@ -1,0 +1,77 @@
+package replica
+
+import (
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// A replica is short if it lacks records that it had confirmed. It leaves the ISR and the ELR, and copies the records from
+// the leader. Three parts can notice a short replica:
+//
+//	package storage   files of the log are missing                     tailLost --> LoseTails
+//	the controller    the log directory is an older copy               RegisterBroker
+//	a follower        its leader wants to truncate committed records   truncationRefused --> RefuseTruncation
+
+// tailLost informs the broker actor that a log has lost records that were flushed.
+type tailLost struct{ tp wire.TopicPartition }
+
+// truncationRefused informs the broker actor that the leader of an epoch lacks committed records.
+type truncationRefused struct {
+	tp    wire.TopicPartition
+	epoch wire.LeaderEpoch
+}
+
+// onTailLost informs the controller that a replica has lost flushed records. The partition counts as ready only after the
+// controller has answered.
+func (h *Host) onTailLost(msg *tailLost) {
+	image := h.Sys.Image.Load()
+	topic, _ := image.TopicByID(msg.tp.Topic)
+	h.logShort(image, topic.Name, msg.tp)
+	h.Controller.Report(metadata.LoseTails{
+		Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replicas: []wire.TopicPartition{msg.tp},
+	}, func() { h.Sys.Send(h.self, &partitionReady{tp: msg.tp}) })
+}
+
+func (h *Host) onTruncationRefused(msg *truncationRefused) {
+	h.Controller.RequestError(metadata.RefuseTruncation{
+		Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replica: msg.tp, LeaderEpoch: msg.epoch,
+	}, func(err error) {
+		if err != nil {
+			h.Sys.Logger.Warn("cannot report a leader that lacks committed records", "err", err)
+		}
+	})
+}
+
+// warnOfShortReplicas logs the replicas that the controller knows to be short at the start of this broker.
+func (h *Host) warnOfShortReplicas(image *metadata.Local) {
+	for r := range image.DamagedReplicas() {
+		if r.Broker == h.Sys.Self && r.Condition == metadata.ReplicaRefilling {
+			topic, _ := image.Topic(r.Topic)
+			h.logShort(image, r.Topic, wire.TopicPartition{Topic: topic.ID, Partition: r.Partition})
+		}
+	}
+}
+
+func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartition) {
+	logger := h.Sys.Logger.With("topic", topic, "partition", tp.Partition)
+	if state, _ := image.Partition(tp.Topic, tp.Partition); len(state.Replicas) == 1 {
+		logger.Error("only replica may lack records that it had confirmed: its files are missing, damaged or older; " +
+			"it serves what it has, and may use offsets again")
+		return
+	}
+	logger.Warn("replica may lack records that it had confirmed: its files are missing, damaged or older; " +
+		"it does not lead before it has copied them")
+}
+
+// forgetMissingLogs tells each directory which of its missing logs it must still have. The other logs were deleted or moved.
+func (h *Host) forgetMissingLogs(image *metadata.Local) {
+	for _, d := range h.Dirs {
+		own := idOf(d)
+		d.ForgetMissing(func(name string, partition int32) bool {
+			topic, _ := image.Topic(name)
+			id, placed := image.Directory(topic.ID, partition, h.Sys.Self)
+			found := h.found[wire.TopicPartition{Topic: topic.ID, Partition: partition}] != nil
+			return placed && id == own && !found
+		})
+	}
+}
