@@ -115,7 +115,7 @@ func (n *Node) checkCopy(ctx context.Context) error {
 	if n.formerAddress != n.clusterAddress || n.cfg.ClusterAdvertise != "" {
 		addresses = append(addresses, n.formerAddress)
 	}
-	s := n.newSurvey(false)
+	s := n.newSurvey(quickTimeout) // if the original answers too late, gossip and onDuplicate stop the copy
 	answers := s.run(ctx, addresses)
 	if address := bootstrap.FindOriginal(s.self, answers); address != "" {
 		return &copyError{n.dirs[0].Path(), address}
@@ -181,7 +181,7 @@ const (
 func (n *Node) watch(address string) {
 	since, failures, awaited := n.opts.Now(), 0, 0
 	for failures < watchFailures {
-		s := n.newSurvey(false)
+		s := n.newSurvey(helloTimeout)
 		a := s.ask(n.life, address)
 		if failures++; a.Err == nil {
 			failures = 0
@@ -221,7 +221,7 @@ func (n *Node) judgeRecovery(ctx context.Context, recovered bootstrap.Answer, si
 	if judge() == bootstrap.RefuseRecovery {
 		return bootstrap.RefuseRecovery // no answer of another broker can change this verdict
 	}
-	meeting.Others = n.newSurvey(true).run(ctx, n.knownAddresses())
+	meeting.Others = n.newSurvey(helloTimeout).run(ctx, n.knownAddresses())
 	if ctx.Err() != nil {
 		return bootstrap.AwaitQuorum // the other brokers had no chance to answer
 	}
@@ -242,7 +242,7 @@ func (n *Node) refuseRecovery(recovered bootstrap.Answer) {
 	})
 	n.raiseAlarm(recovered.Address, refusingAlarm)
 	if !known {
-		n.newSurvey(false).run(n.life, n.knownAddresses())
+		n.newSurvey(helloTimeout).run(n.life, n.knownAddresses())
 	}
 }
 

@@ -190,7 +190,7 @@ func (r *Recovery) Check(ctx context.Context) error {
 		Protocol: wire.HelloProtocol, ClusterID: r.Found.ClusterID, RecoveryEpoch: uint64(r.Found.RecoveryEpoch),
 		Broker: wire.NoBroker, Known: wire.NoBroker,
 	}
-	s := survey{client: helloClient{dialer: r.opts.Dialer}, self: self, now: r.opts.Now, patient: true, findSecured: true}
+	s := survey{client: helloClient{dialer: r.opts.Dialer}, self: self, now: r.opts.Now, limit: 2 * helloTimeout, findSecured: true}
 	answers := s.run(ctx, addresses)
 	history := loadHistory(r.opts, r.dirs[0])
 	history.describe(&self)

@@ -17,18 +17,13 @@ type survey struct {
 	client helloClient
 	self   wire.Hello
 	now    func() time.Time
-	// patient makes the survey repeat a request that times out. It is for decisions that cannot be undone.
-	patient bool
+	limit  time.Duration // time limit for each address
 	// findSecured makes a client without a certificate find out whether a broker with TLS runs at an address.
 	findSecured bool
 }
 
-const (
-	// patientAttempts limits the requests of a patient survey to one address.
-	patientAttempts = 3
-	// maxSurveyed limits the addresses that a survey learns from answers.
-	maxSurveyed = 4 * maxMembersSent
-)
+// maxSurveyed limits the addresses that a survey learns from answers.
+const maxSurveyed = 4 * maxMembersSent
 
 // run asks the given addresses. Then it asks the further addresses that brokers of the same side have named, since a
 // broker may have moved. It returns one answer for each address.
@@ -68,21 +63,12 @@ func (s survey) askNew(ctx context.Context, addresses []string, asked map[string
 
 // ask asks one address.
 func (s survey) ask(ctx context.Context, address string) bootstrap.Answer {
+	ctx, cancel := context.WithTimeout(ctx, s.limit)
+	defer cancel()
 	a := bootstrap.Answer{Address: address}
-	for range patientAttempts {
-		began := s.now()
-		a.Hello, a.Err = s.client.hello(ctx, address, s.self)
-		if a.Received = s.now(); a.Err == nil {
-			break
-		}
-		timedOut := a.Received.Sub(began) >= helloTimeout
-		if s.findSecured && !timedOut {
-			a.Secured = s.requiresTLS(ctx, address)
-		}
-		if a.Secured || !s.patient || !timedOut {
-			break
-		}
-	}
+	a.Hello, a.Err = s.client.hello(ctx, address, s.self)
+	a.Received = s.now()
+	a.Secured = a.Err != nil && s.findSecured && s.requiresTLS(ctx, address)
 	return a
 }
 
@@ -97,10 +83,10 @@ func (s survey) requiresTLS(ctx context.Context, address string) bool {
 }
 
 // newSurvey returns a survey in which this broker introduces itself.
-func (n *Node) newSurvey(patient bool) survey {
+func (n *Node) newSurvey(limit time.Duration) survey {
 	self := n.ownHello()
 	self.Members = nil
-	return survey{client: n.helloClient, self: self, now: n.opts.Now, patient: patient}
+	return survey{client: n.helloClient, self: self, now: n.opts.Now, limit: limit}
 }
 
 // knownAddresses returns all addresses at which this broker expects other brokers of its cluster.
