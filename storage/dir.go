@@ -49,6 +49,8 @@ type Dir struct {
 	boot string
 	// pagesLost is set if a write of an earlier process has failed since the machine started: see Dir.LostPages.
 	pagesLost bool
+	// earlierRecovery has the recovery points that OpenDir has read. It never changes.
+	earlierRecovery offsetCheckpoint
 
 	pagesDropped atomic.Bool // a write failed, so boot-checkpoint must be removed: see removeBootCheckpoint
 	failOnce     sync.Once
@@ -145,6 +147,7 @@ func (d *Dir) load() error {
 	}
 	recovery, starts, hws := d.loadOffsetCheckpoint(recoveryPointFile), d.loadOffsetCheckpoint(logStartFile), d.loadOffsetCheckpoint(highWatermarkFile)
 	cleaned := d.loadOffsetCheckpoint(cleanedFile)
+	d.earlierRecovery = recovery
 	boots, missing := d.loadBootCheckpoint()
 	d.pagesLost = missing && len(names) > 0
 	for _, name := range names {

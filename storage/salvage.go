@@ -35,9 +35,10 @@ func (l *Log) reportLoss(s *segment, position int64, end wire.Offset, reason err
 // saveLossMarker durably saves that the log has lost its records from the given offset on.
 func (l *Log) saveLossMarker(end wire.Offset) error {
 	l.lostDurable.Store(true)
-	content := fmt.Sprintf("version: 0\nend: %d\n", end)
-	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, lossMarkerFile), []byte(content), durably)
+	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, lossMarkerFile), encodeLossMarker(end), durably)
 }
+
+func encodeLossMarker(end wire.Offset) []byte { return fmt.Appendf(nil, "version: 0\nend: %d\n", end) }
 
 // loadLossMarker checks whether an earlier recovery saved a loss marker.
 func (l *Log) loadLossMarker() error {

@@ -32,6 +32,14 @@ func (m *BrokerReport) fields(c *codec) {
 	if c.more() {
 		c.message(&m.Host)
 	}
+	if c.more() {
+		listOrNil(c, &m.Strays)
+	}
+}
+
+func (m *Stray) fields(c *codec) {
+	text(c, &m.Path)
+	number(c, &m.Bytes)
 }
 
 func (m *HostReport) fields(c *codec) {

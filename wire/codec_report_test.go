@@ -15,7 +15,8 @@ func reportSamples() map[string]Message {
 		Topics: []TopicReport{{Name: "a", Partitions: 3, Records: 1000, Bytes: 1 << 33, Traffic: traffic, Ends: []PartitionOffset{{Partition: 1, Offset: 1 << 40}}}}, TopicsLeftOut: 4,
 		Groups: []GroupReport{{Group: "g", State: GroupStable, Members: 2, Committed: []CommittedTopic{{Topic: "a", Offsets: []PartitionOffset{{Partition: 1, Offset: 900}}}}, Rebalances: []Event{rebalance}}, {Group: "s", Share: &ShareTotals{Lag: 9, InFlight: 1, Waiting: 2, Again: 3, Dead: 4, Oldest: time.Minute}}}, GroupsLeftOut: 5,
 		Sizes: []int64{1 << 30, -1}, Held: []HeldPartition{{Topic: "a", Partition: 2, For: time.Minute}}, Others: []BrokerHistory{{Broker: 3, History: []Sample{sample}}},
-		Host: HostReport{Files: 1 << 20, Memory: 1 << 33, Limited: true, Clock: ClockRight, Now: time.UnixMilli(1_790_000_000_123), Ahead: time.Second},
+		Host:   HostReport{Files: 1 << 20, Memory: 1 << 33, Limited: true, Clock: ClockRight, Now: time.UnixMilli(1_790_000_000_123), Ahead: time.Second},
+		Strays: []Stray{{Path: "/data/a-0.01-stray", Bytes: 1 << 33}},
 	}
 	lost := Event{
 		Kind: EventBrokerLost, Time: time.UnixMilli(1_790_000_000_123), Last: time.UnixMilli(1_790_000_001_123), Broker: 3, Why: "its process has ended",

@@ -96,6 +96,12 @@ type Disk struct {
 	Sync       time.Duration // mean time of the latest syncs; 0 if it is unknown
 }
 
+// Stray is the directory of a log that a broker has set aside. The broker never opens or deletes it.
+type Stray struct {
+	Path  string
+	Bytes int64
+}
+
 // HostReport describes the machine of a broker, and the limits of its process. A broker with an older version sends none.
 type HostReport struct {
 	Files   int   // number of files that the process may open; 0 without a report
@@ -201,6 +207,8 @@ type BrokerReport struct {
 	Others []BrokerHistory // samples of other brokers, even if they have died, and of earlier incarnations of this broker
 
 	Host HostReport
+
+	Strays []Stray // at most 200 of each log directory
 }
 
 // Last returns the newest sample. The sample is empty during the first seconds after the start of the broker.

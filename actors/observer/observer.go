@@ -121,6 +121,11 @@ func (o *Observer) Broker(ctx context.Context, q *wire.ReportRequest) *wire.Brok
 			disk.FileSystem = storage.FileSystemType(disk.Path)
 		}
 	}
+	for _, dir := range o.Dirs {
+		if dir.Err() == nil {
+			r.Strays = append(r.Strays, dir.Strays()...)
+		}
+	}
 	r.Host = o.Host()
 	r.Host.Now = o.Sys.Now()
 	return r

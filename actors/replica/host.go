@@ -28,6 +28,7 @@ import (
 //	host.go              topics and their partitions
 //	host_assignments.go  what a topic actor needs to know of one partition
 //	host_dirs.go         which log is in which directory
+//	host_strays.go       logs that this broker must not use
 //	host_answers.go      holds back answers until partitions can be used
 //	host_reports.go      reports where logs end, when the controller needs to know
 //	host_short.go        replicas that lack records which they had confirmed
@@ -45,6 +46,7 @@ type Host struct {
 	removed    map[string]*localTopic               // topics whose actor is still stopping, by actor id
 	successors map[wire.TopicID]*successor          // new topics that wait until an earlier topic with the same name is removed
 	found      map[wire.TopicPartition]*storage.Dir // directories of the logs that adoptLogs has found; dirOf removes the entries that it returns
+	strays     []foundLog                           // logs of partitions that were moved away, until all their replicas are in sync
 	logsIn     map[*storage.Dir]int                 // number of logs in each directory
 	expected   map[wire.TopicPartition][]*barrier   // partitions that are not ready yet, with the replies that wait for them
 	settled    []wire.TopicPartition                // partitions that this broker no longer has or cannot use; replies stop waiting for them once readers see the new image
@@ -152,6 +154,7 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		delta = metadata.Diff(metadata.NewImage(), image.Image)
 	}
 	if h.registered {
+		h.settleStrays(image)
 		h.follow(ctx, image, delta)
 	}
 	return delta

@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// adoptLogs finds out which log is in which directory. It sets aside (renames) the logs that the metadata image does
-// not place on this broker. Their topics were probably deleted, but the disk may also belong to another cluster.
+// adoptLogs finds out which log is in which directory. host_strays.go decides on the logs that this broker does not use.
 func (h *Host) adoptLogs(image *metadata.Local) {
+	copies := make(map[storage.LogRef][]*storage.Dir)
 	for _, d := range h.Dirs {
 		refs, err := d.Logs()
 		if err != nil {
@@ -21,31 +21,28 @@ func (h *Host) adoptLogs(image *metadata.Local) {
 			continue
 		}
 		for _, ref := range refs {
-			unreadable := ref.ID.IsZero()
-			if unreadable {
+			named := ref
+			if ref.ID.IsZero() {
 				// The id of the topic cannot be read. So adoptLogs looks up the topic by its name, which is part of the name of
 				// the log's directory. Opening the log will fail, and report the reason. adoptLogs must not set this log aside,
 				// because an empty log would take its place.
 				topic, _ := image.Topic(ref.Topic)
-				ref.ID = topic.ID
+				named.ID = topic.ID
 			}
-			tp := wire.TopicPartition{Topic: ref.ID, Partition: ref.Partition}
-			state, ok := image.Partition(ref.ID, ref.Partition)
-			if ok && slices.Contains(state.Replicas, h.Sys.Self) && h.found[tp] == nil {
-				h.found[tp] = d
-				h.logsIn[d]++
-				continue
-			}
-			if unreadable {
-				continue // storage has logged a warning
-			}
-			h.Sys.Logger.Warn("log is set aside: the metadata does not assign it to this broker; its directory gets the suffix -stray, and is never deleted",
-				"topic", ref.Topic, "partition", ref.Partition, "dir", d.Path())
-			if err := d.MarkStray(ref); err != nil {
-				h.Sys.Logger.Error("log cannot be set aside", "topic", ref.Topic, "partition", ref.Partition, "err", err)
+			switch topic, _ := image.TopicByID(named.ID); {
+			case topic.Name != "" && topic.Name != ref.Topic:
+				h.setAside(d, ref, "its topic has another name")
+			case h.hosts(image, wire.TopicPartition{Topic: named.ID, Partition: ref.Partition}):
+				copies[named] = append(copies[named], d)
+			default:
+				h.strays = append(h.strays, peekLog(d, ref))
 			}
 		}
 	}
+	for ref, dirs := range copies {
+		h.adoptCopy(image, ref, dirs)
+	}
+	h.settleStrays(image)
 }
 
 // warnOfMissingDirs warns of log directories that this broker has used before, but that are missing in its present

@@ -121,6 +121,7 @@ func (r *TopicDeleted) apply(d *draft) error {
 	d.topics = d.topics.without(atTopic(t.number))
 	d.names = d.names.without(atName(t.name))
 	d.ids = d.ids.without(atID(t.id))
+	d.rememberDeletion(t.id)
 	if key, can := collisionKey(t.name); can {
 		d.collisions = d.collisions.without(atName(key))
 	}

@@ -37,7 +37,8 @@ type Image struct {
 	leaderless  sorted[TopicNumber] // topics with a partition without a leader
 	reassigning sorted[TopicNumber] // topics with a partition that is being reassigned
 	partitions  int
-	reports     sorted[report] // log end offsets that brokers reported for unclean elections, by partition and broker
+	reports     sorted[report]   // log end offsets that brokers reported for unclean elections, by partition and broker
+	deleted     sorted[deletion] // latest deleted topics, by id
 
 	clusterConfigs []Setting      // settings of all brokers, and of groups
 	brokerConfigs  []brokerConfig // settings of single brokers, sorted by broker id

@@ -13,7 +13,7 @@ import (
 //
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
-//	 [ACLs, quotas, secret, credentials], events]
+//	 [ACLs, quotas, secret, credentials], events, deleted topics]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -199,11 +199,15 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	f.settings(&img.clusterConfigs)
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
-	if f.includes(img.secured() || len(img.events) > 0) {
+	hasDeletions := img.deleted.len() > 0
+	if f.includes(img.secured() || len(img.events) > 0 || hasDeletions) {
 		f.structure(img.securityFields)
 	}
-	if f.includes(len(img.events) > 0) {
+	if f.includes(len(img.events) > 0 || hasDeletions) {
 		list(f, &img.events, eventFields)
+	}
+	if f.includes(hasDeletions) {
+		img.deletionFields(f)
 	}
 }
 

@@ -18,6 +18,7 @@ type Machine struct {
 	Limited bool  // whether Memory comes from a setting, and not from the size of the machine's memory
 	Clock   wire.ClockState
 	Disks   []Disk
+	Strays  []wire.Stray
 }
 
 // Disk has the facts about a log directory and about its file system.
@@ -80,6 +81,17 @@ func CheckMachine(m *Machine) (findings []Finding) {
 				Mend: "log.dirs=" + m.Disks[at].Path, Where: "configuration of a new broker", Advice: true,
 			})
 		}
+	}
+	for _, stray := range m.Strays {
+		size := fmt.Sprintf("%d bytes", stray.Bytes)
+		if stray.Bytes >= 1<<20 {
+			size = fmt.Sprintf("%d MB", stray.Bytes>>20)
+		}
+		findings = append(findings, Finding{
+			Subject: stray.Path,
+			Problem: "the broker has set this log of " + size + " aside, and never deletes it: it may be the last copy of its records",
+			Mend:    "rm -r " + explain.ShellWord(stray.Path), Advice: true,
+		})
 	}
 	return findings
 }

@@ -23,6 +23,7 @@ func ReadMachine(directories []string, files int, memory int64, limited bool, no
 	m.Clock = Clock()
 	for _, path := range directories {
 		m.Disks = append(m.Disks, readDisk(path, now))
+		m.Strays = append(m.Strays, storage.FindStrays(storage.OSFS{}, path)...)
 	}
 	return m
 }

@@ -55,7 +55,8 @@ func newDoctor(std streams) *cobra.Command {
 		Short: "Check machines and a cluster, and show the line that mends each problem",
 		Long: `Doctor checks the cluster, and whether clients on this machine can use the addresses that the brokers advertise. It also
 checks the machines of the running brokers: open files, memory, the clock, and the disks with their file systems. The
-brokers report the limits that they really have, whatever the limits of this shell are.
+brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
+brokers have set aside, with their sizes.
 
 Each problem comes with a command, or with a line for a configuration. The exit code is 1 if something needs mending.
 Advice does not change the exit code.
@@ -224,7 +225,7 @@ func readMachines(ctx context.Context, c *client.Client, cluster *doctor.Cluster
 		if at < 0 || r.Host.Files == 0 { // a broker with an older version reports nothing about its machine
 			continue
 		}
-		machine := doctor.Machine{Files: r.Host.Files, Memory: r.Host.Memory, Limited: r.Host.Limited, Clock: r.Host.Clock}
+		machine := doctor.Machine{Files: r.Host.Files, Memory: r.Host.Memory, Limited: r.Host.Limited, Clock: r.Host.Clock, Strays: r.Strays}
 		for _, d := range r.Disks {
 			if d.Err == nil { // a disk with an error is in the field Troubles of the broker already
 				machine.Disks = append(machine.Disks, doctor.Disk{Path: d.Path, FileSystem: d.FileSystem, Total: d.Total, Free: d.Free, Sync: d.Sync})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +27,21 @@ func TestDoctorChecksMachineWithoutCluster(t *testing.T) {
 	got := inProcess(t, "", "doctor", "--only=machine", "--data="+t.TempDir())
 	if !strings.Contains(got.out, "checked the machine: ") || got.err != "" {
 		t.Errorf("doctor --only=machine = %q, messages %q, want a check of the machine", got.out, got.err)
+	}
+}
+
+func TestDoctorNamesStrayDirectoriesWithTheirSize(t *testing.T) {
+	data := t.TempDir()
+	bootstrap := "--bootstrap=" + startBroker(t, data).ready["kafka"]
+	stray := filepath.Join(data, "orders-0.0123-stray")
+	if err := errors.Join(os.Mkdir(stray, 0o755), os.WriteFile(filepath.Join(stray, "0.log"), make([]byte, 4711), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"doctor", bootstrap}, {"doctor", "--only=machine", "--data=" + data}} {
+		got := inProcess(t, "", args...)
+		if want := stray + ": the broker has set this log of 4711 bytes aside"; !strings.Contains(got.out, want) {
+			t.Errorf("%s = %q, want %q", args, got.out, want)
+		}
 	}
 }
 

@@ -24,7 +24,7 @@ func newTopicDelete(std streams, bootstrap *string) *cobra.Command {
 a terminal, delete asks for confirmation unless --yes is given. In a script it deletes without a question. But with
 --confirm, or with TROUPE_CONFIRM=true in the environment, it fails in a script unless --yes is given.
 
-A broker that is down during the deletion keeps its copy in directories whose names end in -stray. Delete them yourself.`,
+A broker that is down during the deletion deletes its copy at its next start.`,
 		Example: "  troupe topic delete access-log\n  troupe topic delete tmp-1 tmp-2 --if-exists",
 		Args:    oneOrMore("NAME"),
 

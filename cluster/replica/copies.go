@@ -1,0 +1,27 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Copy is one of several logs that a broker has of the same partition, each in another log directory.
+type Copy struct {
+	End    wire.EpochEnd // end offset, and the leader epoch of the last batch; NoEpoch without a batch
+	AtHome bool          // the metadata names this directory
+}
+
+// ChooseCopy returns the index of the copy that the broker uses. That is the copy at home, unless another copy has
+// continued further. An operator may have moved the log, and restored an older copy to its old place.
+func ChooseCopy(copies []Copy) int {
+	chosen := max(slices.IndexFunc(copies, func(c Copy) bool { return c.AtHome }), 0)
+	for i, c := range copies {
+		best := copies[chosen].End
+		diverged := c.End.LeaderEpoch != wire.NoEpoch && c.End.LeaderEpoch < best.LeaderEpoch
+		if c.End.EndOffset > best.EndOffset && !diverged {
+			chosen = i
+		}
+	}
+	return chosen
+}
