@@ -50,6 +50,7 @@ func (c *controller) sendAnswers(ctx actor.Context, answers []answer) (replies [
 // sendImage sends the broker actor the present metadata image, and the changes since the previous one. Once the broker
 // uses this image, the broker actor calls the functions in the list "replies". These functions answer commands.
 func (c *controller) sendImage(ctx actor.Context, delta metadata.Delta, replies []func()) {
+	c.cfg.noteLeader(c.controllerID)
 	ctx.Send(c.cfg.broker, &ImageApplied{
 		Image: c.image, Delta: delta, index: c.imageIndex, Controller: c.controllerID, Replies: replies,
 	})

@@ -138,7 +138,7 @@ type controllerConfig struct {
 	now           func() time.Time
 	newTopicID    func() wire.TopicID
 	applyEntries  func(*applyEntries) *entriesApplied // work of the applier; tests make it slow
-	leaderChanged func(wire.BrokerID)                 // called when another broker leads the metadata log; must not block
+	noteLeader    func(wire.BrokerID)                 // gets the leader of the metadata log before the broker actor does; must not block
 	logger        *slog.Logger
 	full          bool // the previous controller actor failed because the disk was full
 }

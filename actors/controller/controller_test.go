@@ -93,7 +93,7 @@ func controllerTestConfig(fsys storage.FS) controllerConfig {
 	return controllerConfig{
 		raftID: 7, self: 1, fs: fsys, dir: "/data/" + metadataLogDir, wal: storage.WALConfig{SegmentBytes: 600},
 		foundCluster: true, snapshotBytes: 1500, logger: slog.New(slog.DiscardHandler),
-		applyEntries: (*applyEntries).apply, leaderChanged: func(wire.BrokerID) {},
+		applyEntries: (*applyEntries).apply, noteLeader: func(wire.BrokerID) {},
 		now: func() time.Time { return time.Unix(1_700_000_000, 0) },
 		newTopicID: func() (id wire.TopicID) {
 			_, _ = rand.Read(id[:])

@@ -160,7 +160,6 @@ func (c *controller) informOfController(ctx actor.Context) {
 	if id := c.leaderBroker(); id != c.controllerID {
 		c.controllerID = id
 		c.publishQuorum()
-		c.cfg.leaderChanged(id)
 		c.sendImage(ctx, metadata.Delta{}, nil)
 		c.releaseAllPolls(ctx) // the replies name the new leader
 	}

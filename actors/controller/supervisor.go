@@ -136,13 +136,12 @@ func (s *Supervisor) Start(ctx actor.Context) {
 		foundCluster: s.ClusterID != "", join: s.Join || s.refill, cluster: dir.Identity().ClusterID, static: s.Static,
 		quorum: s.Quorum, reports: s.Reports, known: s.Sys.Image.Load().Image, snapshotBytes: defaultSnapshotBytes, keepBytes: defaultKeepBytes,
 		now: s.Sys.Now, newTopicID: NewTopicID, logger: s.Sys.Logger, full: s.wasFull,
-		applyEntries: (*applyEntries).apply, leaderChanged: s.onLeaderChanged,
+		applyEntries: (*applyEntries).apply, noteLeader: s.noteLeader,
 	}
 	if s.Sys.Peers != nil {
 		links := &raftLinks{sys: s.Sys, senders: make(map[uint64]wire.BrokerID)}
 		cfg.transport, cfg.checkSender, cfg.peers, cfg.post = links, links.checkSender, s.Sys.Peers, links.post
 	}
-	s.Client.setController(wire.NoBroker) // as in a new controller actor
 	pid, err := s.Sys.Spawn(controllerName, func() actor.Actor { return newController(cfg) })
 	if err != nil {
 		s.Sys.Fail(err)
@@ -153,11 +152,11 @@ func (s *Supervisor) Start(ctx actor.Context) {
 	s.Client.local.set(pid)
 }
 
-// onLeaderChanged directs commands and heartbeats to a new controller. The controller actor calls it. The first heartbeat
-// is sent at once, since its reply extends the lease.
-func (s *Supervisor) onLeaderChanged(id wire.BrokerID) {
-	s.Client.setController(id)
-	if s.Sys.Peers != nil {
+// noteLeader directs commands and heartbeats to the controller. The controller actor calls it with each image. A new
+// controller gets the first heartbeat at once, since the reply extends the lease.
+func (s *Supervisor) noteLeader(id wire.BrokerID) {
+	if id != s.Client.controller() {
+		s.Client.setController(id)
 		s.Sys.SendNamed(membershipName, &heartbeatNow{})
 	}
 }
