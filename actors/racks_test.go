@@ -3,6 +3,7 @@ package actors
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,14 +79,19 @@ func TestHealthOfTwoRacksAsksForThird(t *testing.T) {
 }
 
 // slowCommand is a command whose decision takes a second.
-type slowCommand struct{ metadata.Command }
+type slowCommand struct {
+	metadata.Command
+	decisions *atomic.Int32
+}
 
 func (c slowCommand) Decide(img *metadata.Image, env metadata.Env) metadata.Decision {
+	c.decisions.Add(1)
 	time.Sleep(time.Second)
 	return c.Command.Decide(img, env)
 }
 
-// The changes of the voters take the index for which the slow command was decided.
+// The changes of the voters take the index for which the slow command was decided. That index would become the
+// broker epoch in the uncommitted image.
 func TestSettingAddsVotersWhileCommandIsDecided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 5)
@@ -96,7 +102,11 @@ func TestSettingAddsVotersWhileCommandIsDecided(t *testing.T) {
 		register := metadata.RegisterBroker{
 			ID: 6, Incarnation: 1, Host: "localhost", Port: 1, Directories: []metadata.DirectoryID{"d"}, MetadataVersion: metadata.LatestMetadataVersion,
 		}
-		reply, err := cl.members[1].client.Ask(t.Context(), slowCommand{register})
+		var decisions atomic.Int32
+		reply, err := cl.members[1].client.Ask(t.Context(), slowCommand{register, &decisions})
+		if n := decisions.Load(); n < 2 {
+			t.Errorf("decisions of the command = %d, want another one after the voters have changed", n)
+		}
 		if _, registered := cl.members[1].sys.Image.Load().Registration(6); err != nil || !registered {
 			t.Errorf("slow registration = %+v, %v, want it in the image", reply, err)
 		}
