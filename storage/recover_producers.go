@@ -120,10 +120,14 @@ func (l *Log) replay(from, upTo wire.Offset, fn func(*segment, *record.Header, *
 				return err
 			}
 		}
-		if last {
+		switch {
+		case last:
 			return nil
+		case max(from, s.base, l.StartOffset()) >= min(next, upTo):
+			from = max(from, next)
+		case l.swaps.Load() == swaps:
+			return l.corruption(s, size, from, errEnds) // the missing batches may have markers
 		}
-		from = max(from, next)
 	}
 	return nil
 }

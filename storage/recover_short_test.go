@@ -89,6 +89,17 @@ func TestShortLogOpensAndReportsLoss(t *testing.T) {
 	}
 }
 
+func TestScrubberFindsEmptiedSegment(t *testing.T) {
+	path, segments := stopped(t)
+	must(t, os.Truncate(segments[1], 0))
+	d := openDir(t, path)
+	l := openLog(t, d, testLogConfig())
+	d.scrub.pass(func(int64) bool { return true })
+	if !l.Damaged() {
+		t.Fatal("Damaged after a pass of the scrubber = false, want true")
+	}
+}
+
 func TestForgottenLogIsCreatedWithoutLoss(t *testing.T) {
 	path, segments := stopped(t)
 	must(t, os.RemoveAll(filepath.Dir(segments[0])))

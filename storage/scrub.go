@@ -118,7 +118,7 @@ func (l *Log) modifiedAt(s *segment) (time.Time, error) {
 // scrub() verifies the i-th segment. It returns false when the pass must end.
 func (l *Log) scrub(i int, goOn func(cost int64) bool) bool {
 	l.mu.RLock()
-	if i >= len(l.segments) || l.segments[i].size == 0 {
+	if i >= len(l.segments) {
 		l.mu.RUnlock()
 		return true
 	}
@@ -127,6 +127,12 @@ func (l *Log) scrub(i int, goOn func(cost int64) bool) bool {
 		next = l.segments[i+1].base
 	}
 	l.mu.RUnlock()
+	if size == 0 {
+		if next > max(s.base, l.StartOffset()) {
+			_ = l.corruption(s, 0, s.base, errEnds) // logs and counts the damage
+		}
+		return true
+	}
 	f, err := l.openForRead(s)
 	if err != nil {
 		return true // retention removed the file, or openForRead has reported the damage

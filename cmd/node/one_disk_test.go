@@ -44,7 +44,7 @@ var fileKinds = slices.Concat(
 		{"newest-metadata.snapshot", "__cluster_metadata/*.snapshot", newest},
 	},
 	singleFiles("",
-		".lock", ".probe", "meta.json", "peers.json", "directories.json", "boot-checkpoint", "recovery-point-offset-checkpoint",
+		".lock", ".probe", "meta.json", "peers.json", "starts.json", "directories.json", "boot-checkpoint", "recovery-point-offset-checkpoint",
 		"log-start-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
 	),
 	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
