@@ -3,6 +3,7 @@ package actors
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -215,13 +216,23 @@ func (b *Broker) RotateGossipKey(ctx context.Context, req wire.RotateGossipKey) 
 // controller keeps the reports that it has received as the controller.
 func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 	if id == b.cfg.ID {
-		return controller.Report{Troubles: b.disks.Troubles(), Warnings: b.cfg.Warnings()}
+		return controller.Report{Troubles: b.disks.Troubles(), Warnings: b.warnings()}
 	}
+	var report controller.Report
 	if known := b.reports.Load(); known != nil {
-		return (*known)[id]
+		report = (*known)[id]
 	}
-	return controller.Report{}
+	report.Warnings = slices.Concat(b.controller.Warnings(id), report.Warnings) // a broker with a short log sends no heartbeats
+	return report
 }
+
+// warnings returns what an operator should know about this broker, although the broker works.
+func (b *Broker) warnings() []string {
+	return slices.Concat(b.MetadataWarnings(), b.cfg.Warnings())
+}
+
+// MetadataWarnings returns whether this broker's metadata log lacks entries or votes, or did so recently, in sentences.
+func (b *Broker) MetadataWarnings() []string { return b.controller.Warnings(b.cfg.ID) }
 
 // KillActor makes an actor of any broker panic, if the configuration of that broker allows it.
 func (b *Broker) KillActor(ctx context.Context, on wire.BrokerID, q *wire.KillActor) error {

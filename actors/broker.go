@@ -199,7 +199,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	if err := b.partitions.StartInquiries(); err != nil {
 		return nil, err
 	}
-	if err := b.membership.Start(b.client, b.disks, &cfg.Registration, cfg.Warnings, b.partitions.LeaseEnded); err != nil {
+	if err := b.membership.Start(b.client, b.disks, &cfg.Registration, b.warnings, b.partitions.LeaseEnded); err != nil {
 		return nil, err
 	}
 	parts := coordinator.Broker{Sys: b.sys, Partitions: b.partitions, Leased: b.membership.Leased, Request: b.client.RequestError}
@@ -299,12 +299,16 @@ func (b *Broker) createAndRegister(ctx context.Context) error {
 		}
 	}
 	registration := b.cfg.Registration
-	registration.RaftID = b.controller.CurrentRaftID()
-	registered, err := controller.AskFor[metadata.RegisteredBroker](ctx, b.client, registration)
-	if err = cmp.Or(err, registered.Err); err != nil {
-		return fmt.Errorf("register broker %d: %w", b.cfg.ID, err)
+	for {
+		registration.RaftID = b.controller.CurrentRaftID()
+		registered, err := controller.AskFor[metadata.RegisteredBroker](ctx, b.client, registration)
+		if err = cmp.Or(err, registered.Err); err != nil {
+			return fmt.Errorf("register broker %d: %w", b.cfg.ID, err)
+		}
+		if registration.RaftID == b.controller.CurrentRaftID() { // otherwise the metadata log was replaced meanwhile
+			return nil
+		}
 	}
-	return nil
 }
 
 // abortTimeout is the time limit for stopping a broker whose start has failed.

@@ -266,7 +266,8 @@ func TestBrokerWithLostMetadataLogDoesNotStart(t *testing.T) {
 		defer cl.end()
 		cl.awaitVoters(1, 2, 3)
 		cl.kill(3)
-		if err := cl.disks[3].RemoveAll("/data/__cluster_metadata"); err != nil {
+		// Now nothing shows that this directory has had the metadata log.
+		if err := errors.Join(cl.disks[3].RemoveAll("/data/__cluster_metadata"), cl.disks[3].RemoveAll("/data/metadata-positions")); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := cl.begin(3); err == nil || !strings.Contains(err.Error(), "must be the first --data") {

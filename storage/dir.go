@@ -132,7 +132,7 @@ func (d *Dir) load() error {
 	}
 	switch d.identity, err = ReadIdentity(d.fsys, d.path); {
 	case isMissing(err) && len(names) > 0:
-		return fmt.Errorf("there are partitions, such as %s, but no %s: restore that file, or choose another directory", names[0], metaFile)
+		return fmt.Errorf("%w: there are partitions, such as %s, but no %s", ErrIdentityLost, names[0], metaFile)
 	case isMissing(err):
 		d.identity = newIdentity()
 		if err := saveIdentity(d.fsys, d.path, d.identity); err != nil {

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -59,16 +61,44 @@ func ReadIdentity(fsys FS, dir string) (Identity, error) {
 	return id, nil
 }
 
+// ErrIdentityLost is in the error for a log directory whose meta.json is damaged, or missing although there are partitions.
+var ErrIdentityLost = errors.New("the directory has lost its identity")
+
+// checksumField is the field of meta.json with the checksum of the other fields. Older versions ignore it, and write the
+// file without it.
+const checksumField = "crc32c"
+
+// identityChecksums returns the checksum that a meta.json has, or "", and the checksum that it should have. The layout of
+// the file does not matter, and fields of newer versions count, too.
+func identityChecksums(content []byte) (has, want string, err error) {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(content, &fields); err != nil {
+		return "", "", err
+	}
+	has = strings.Trim(string(fields[checksumField]), `"`)
+	delete(fields, checksumField)
+	compact, err := json.Marshal(fields) // sorted by key
+	return has, fmt.Sprintf("%08x", crc32.Checksum(compact, crc32.MakeTable(crc32.Castagnoli))), err
+}
+
 func parseIdentity(content []byte) (Identity, error) {
 	var id Identity
-	if err := json.Unmarshal(content, &id); err != nil {
-		return Identity{}, err
+	has, want, err := identityChecksums(content)
+	if err == nil {
+		err = json.Unmarshal(content, &id)
+	}
+	if err != nil {
+		return Identity{}, fmt.Errorf("%w: %w", ErrIdentityLost, err)
+	}
+	if has != "" && has != want {
+		return Identity{}, fmt.Errorf("%w: the checksum does not match (if you are sure of all values, remove the line with %q)",
+			ErrIdentityLost, checksumField)
 	}
 	if id.Version < 1 || id.Version > metaVersion {
 		return Identity{}, fmt.Errorf("version %d is not supported: this program supports versions up to %d", id.Version, metaVersion)
 	}
 	if id.DirectoryID == "" {
-		return Identity{}, errors.New("directory_id is missing")
+		return Identity{}, fmt.Errorf("%w: directory_id is missing", ErrIdentityLost)
 	}
 	return id, nil
 }
@@ -78,6 +108,12 @@ func saveIdentity(fsys FS, dir string, id Identity) error {
 	if err != nil {
 		return err
 	}
+	_, checksum, err := identityChecksums(content)
+	if err != nil {
+		return err
+	}
+	// The checksum is the first field, so that the file stays valid JSON without its line.
+	content = fmt.Appendf(nil, "{\n  %q: %q,%s", checksumField, checksum, content[1:])
 	return writeFileAtomically(fsys, filepath.Join(dir, metaFile), append(content, '\n'), durably)
 }
 

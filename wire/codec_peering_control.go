@@ -5,7 +5,19 @@ package wire
 //   - messages with which a broker watches an actor of another broker
 //   - forwarded requests and their answers
 
-func (m *RaftStep) fields(*codec) {}
+func (m *RaftStep) fields(c *codec) {
+	if c.more() {
+		number(c, &m.Purpose)
+		c.bool(&m.Short)
+		c.message(&m.Position)
+		c.message(&m.Remembered)
+	}
+}
+
+func (p *MetadataPosition) fields(c *codec) {
+	unsigned(c, &p.RaftID, &p.Term, &p.LastTerm, &p.LastIndex, &p.CommittedTerm, &p.Committed)
+	listOrNil(c, &p.Voters)
+}
 
 func (m *Propose) fields(c *codec) { unsigned(c, &m.ID) }
 

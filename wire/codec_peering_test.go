@@ -18,6 +18,7 @@ const someSender = BrokerID(7)
 func peerSamples() map[string]PeerMessage {
 	refused := &CodedError{Code: NotController, Message: "broker 2 is"}
 	const most = math.MaxUint64
+	position := MetadataPosition{RaftID: most, Term: 5, LastTerm: 4, LastIndex: 7, CommittedTerm: 3, Committed: 6, Voters: []QuorumMember{{Broker: 2, RaftID: 8}}}
 	return map[string]PeerMessage{
 		"probe":             &Probe{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4},
 		"position":          &Position{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: most, Run: 5, LastEpoch: NoEpoch, LogStartOffset: 6, LogEndOffset: 1 << 40, FlushedOffset: 8},
@@ -26,6 +27,7 @@ func peerSamples() map[string]PeerMessage {
 		"empty append":      &Append{Sender: someSender, Topic: someTopic, PrevEpoch: NoEpoch},
 		"appended":          &Appended{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: 5, Run: 6, LogEndOffset: 8, FlushedOffset: 7},
 		"raft step":         &RaftStep{Sender: someSender, Data: []byte("raft")},
+		"raft copy":         &RaftStep{Sender: someSender, Purpose: RaftCopyAttached, Short: true, Position: position, Remembered: MetadataPosition{RaftID: 9}, Data: []byte("log")},
 		"propose":           &Propose{Sender: someSender, ID: most, Command: []byte("command")},
 		"proposed":          &Proposed{Sender: someSender, ID: 1, Index: 2, Reply: []byte("reply")},
 		"rejected proposal": &Proposed{Sender: someSender, ID: 1, Err: refused, Reply: []byte("why")},

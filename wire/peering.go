@@ -139,11 +139,27 @@ type Appended struct {
 	Confirmed     bool // as in Position
 }
 
-// RaftStep carries a message between members of the Raft group that replicates the metadata log.
+// RaftStep carries a message between members of the Raft group that replicates the metadata log. It also says how far
+// the logs of both brokers reach, so that the receiver notices if its log has lost entries or votes.
 type RaftStep struct {
-	Sender BrokerID // not encoded
-	Data   []byte   // the payload: a raftpb.Message
+	Sender     BrokerID // not encoded
+	Purpose    RaftPurpose
+	Short      bool             // the sender's log has lost entries or votes, so the sender does not vote
+	Position   MetadataPosition // of the sender's log; the zero value from older versions
+	Remembered MetadataPosition // furthest position that the sender has received from the receiver
+	Data       []byte           // the payload: a raftpb.Message, or nothing
 }
+
+// RaftPurpose says what the receiver of a RaftStep does with it.
+type RaftPurpose int8
+
+// The purposes of a RaftStep.
+const (
+	RaftDeliver      RaftPurpose = iota // pass Data, if there is any, to the raft node
+	RaftAskPosition                     // answer with a RaftStep without Data
+	RaftAskCopy                         // answer with a RaftStep that has the purpose RaftCopyAttached
+	RaftCopyAttached                    // Data has the snapshot, the entries and the commit index of the sender's log
+)
 
 // Propose asks the controller to execute a command that changes the metadata. The controller sends exactly one Proposed,
 // unless the link fails.

@@ -21,6 +21,19 @@ type QuorumMember struct {
 	Silent time.Duration // time since the last message from the member
 }
 
+// MetadataPosition says how far one broker's copy of the metadata log reaches on its disk.
+type MetadataPosition struct {
+	RaftID                   uint64
+	Term                     uint64         // highest raft term that the broker has saved
+	LastTerm, LastIndex      uint64         // of the last entry; 0 for a blank log
+	CommittedTerm, Committed uint64         // term and index of the last entry that the broker knows to be committed
+	Voters                   []QuorumMember // according to the committed entries; without Match and Silent
+}
+
+// ShortMetadataPrefix begins each element of ClusterBroker.Warnings that is about a metadata log that has lost entries or
+// votes.
+const ShortMetadataPrefix = "its metadata log "
+
 // VoterSilence is the time without a message after which the controller counts a voter as failed. It equals the session
 // timeout of brokers.
 const VoterSilence = 3 * time.Second

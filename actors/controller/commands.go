@@ -43,6 +43,7 @@ func newCommands(sys *system.System, local *controllerRef) *commands {
 type outstanding struct {
 	*proposeRemote
 	address string // address of that broker in the actor runtime
+	known   uint64 // index of this broker's image when the command was sent
 }
 
 const (
@@ -84,7 +85,7 @@ func (c *commands) onPropose(ctx actor.Context, msg *proposeRemote) {
 		msg.reply <- proposed{err: wire.NotController}
 		return
 	}
-	c.outstanding[msg.id] = outstanding{msg, to.Address}
+	c.outstanding[msg.id] = outstanding{msg, to.Address, c.sys.Image.Load().Index()}
 }
 
 // onProposed handles the reply of another broker. An error goes to the caller at once. Any other reply waits until this
@@ -108,6 +109,10 @@ func (c *commands) onProposed(msg *wire.Proposed) {
 	_, pid := c.local.get()
 	if pid == nil { // without a local controller actor, this broker cannot wait until its image shows the effect
 		o.reply <- proposed{err: errOutcomeUnknown, outcomeUnknown: true, decided: true}
+		return
+	}
+	if msg.Index < o.known { // the controller has all committed entries, so the sender leads with an outdated log
+		o.reply <- proposed{err: wire.NotController}
 		return
 	}
 	c.sys.Send(pid, &awaitIndex{index: msg.Index, reached: func() { o.reply <- proposed{reply: reply} }})

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -47,6 +48,7 @@ import (
 //	raft_storage.go   the log in memory, as the raft node reads it
 //	reads.go          replies to commands that change nothing
 //	peers.go          raft messages from and to other brokers
+//	short_log.go      notices that the log has lost entries or votes
 //	quorum.go         changes of the voters, and elections that do not wait for the election timeout
 //	liveness.go       heartbeats, hints that brokers are dead, and the fencing of brokers
 //	chores.go         changes that the controller makes without a request
@@ -108,6 +110,8 @@ type controller struct {
 	serving   serving
 	observing observing
 
+	witnessing witnessing
+
 	unsnapshotted int  // bytes of entries applied since the last snapshot
 	snapshotting  bool // a snapshot is being encoded or saved
 	ended         bool // this controller has failed or is stopping, and handles no more messages
@@ -125,13 +129,18 @@ type controllerConfig struct {
 	join         bool                                             // if the log is blank, this broker copies the log of other brokers
 	cluster      string                                           // id of the broker's cluster, for the error message about a blank log
 	static       map[string]string                                // configuration of this broker from flags and files
-	transport    raftTransport                                    // sends to other voters; nil if the broker runs alone
+	transport    raftTransport                                    // replaces the links for raft messages in tests, or nil
+	brokerOf     func(raftID uint64) (wire.BrokerID, bool)        // broker that a raft id belongs to; nil if the broker runs alone
 	checkSender  func(raftID uint64, from wire.BrokerID) bool     // whether a broker may send raft messages with this raft id as the sender
 	peers        *system.Peers                                    // other brokers; nil if the broker runs alone
 	post         func(to wire.BrokerID, m wire.PeerMessage) error // sends to the controller actor of another broker
 	quorum       *atomic.Pointer[wire.Quorum]                     // published voters, for other parts of this broker; or nil
 	reports      *atomic.Pointer[map[wire.BrokerID]Report]        // problems and warnings of each broker, from its last heartbeat
 	known        *metadata.Image                                  // last image of the previous controller actor, or nil
+	replaceKnown bool                                             // known may have changes that the cluster never had, so no entry may be applied to it
+	positions    *positions                                       // how far the logs of this broker and of other brokers have reached
+	first        bool                                             // this is the first controller actor of the process
+	others       bool                                             // other brokers are known
 
 	snapshotBytes int // how much the log grows before the next snapshot is taken
 	keepBytes     int // size of the entries that stay after a snapshot has included them, for followers that lag a little
@@ -173,6 +182,9 @@ func newController(cfg controllerConfig) actor.Actor {
 	c.observing.leader = wire.NoBroker
 	if cfg.known != nil {
 		c.image, c.imageIndex = cfg.known, cfg.known.Index()
+	}
+	if cfg.replaceKnown {
+		c.imageIndex = 0 // every log begins with a snapshot, which then replaces the image
 	}
 	return c
 }
@@ -221,7 +233,7 @@ func (c *controller) receiveFromPeers(ctx actor.Context) {
 	}
 	switch msg := ctx.Message().(type) {
 	case *wire.RaftStep:
-		c.onRaftStep(msg)
+		c.onRaftStep(ctx, msg)
 	case *wire.Propose:
 		c.onRemotePropose(ctx, msg)
 	case *wire.FetchMetadata:
@@ -259,7 +271,8 @@ func (c *controller) onTick(ctx actor.Context) {
 	if c.ended {
 		return
 	}
-	c.advanceClock()
+	c.tickRaft(ctx)
+	c.announce(ctx)
 	c.quiet++
 	c.watchSnapshots()
 	c.transferIfStalled(c.cfg.now())
@@ -326,7 +339,8 @@ func (c *controller) fail(ctx actor.Context, err error) {
 	if c.ended {
 		return
 	}
-	if !c.cfg.full || !storage.IsFull(err) { // while the disk stays full, only the first controller actor logs this
+	// While the disk stays full, only the first controller actor logs this. The Supervisor logs a short log.
+	if (!c.cfg.full || !storage.IsFull(err)) && !errors.As(err, new(*shortLogError)) {
 		c.logger.Error("controller failed", "err", err)
 	}
 	c.end(ctx)
@@ -338,6 +352,7 @@ func (c *controller) end(ctx actor.Context) {
 		return
 	}
 	c.ended = true
+	c.cfg.positions.note(c.cfg.self, c.witnessing.position) // the metadataLog saves it when it stops
 	if c.cancelTick != nil {
 		c.cancelTick()
 	}

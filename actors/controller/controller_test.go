@@ -92,6 +92,7 @@ var testSystem = sync.OnceValue(func() *system.System {
 func controllerTestConfig(fsys storage.FS) controllerConfig {
 	return controllerConfig{
 		raftID: 7, self: 1, fs: fsys, dir: "/data/" + metadataLogDir, wal: storage.WALConfig{SegmentBytes: 600},
+		positions:    loadPositions(crashfs.New(), "/data", storage.Identity{}),
 		foundCluster: true, snapshotBytes: 1500, logger: slog.New(slog.DiscardHandler),
 		applyEntries: (*applyEntries).apply, noteLeader: func(wire.BrokerID) {},
 		now: func() time.Time { return time.Unix(1_700_000_000, 0) },

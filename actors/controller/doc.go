@@ -11,7 +11,9 @@
 //	controller.go                        the controller actor, with a list of its files
 //	metadata_log.go                      writes the metadata log to disk
 //	metadata_recover.go, _salvage.go     read and recover the metadata log of a broker that does not run
-//	supervisor.go                        restarts the controller actor, and replaces a damaged metadata log
+//	metadata_verify.go                   checks the files of the metadata log
+//	supervisor.go, _repair.go            restart the controller actor, and replace a damaged metadata log
+//	positions_file.go, log_copier.go     remember how far the logs have reached, and replace a log that has gone back
 //	membership.go, heartbeats.go         the lease of this broker, and its reports of dead brokers
 //	disks.go, slow_disks.go              the health of the log directories, which heartbeats report
 //	producer_ids.go                      allocates producer ids in blocks

@@ -124,6 +124,9 @@ type appendToWAL struct{ message *raftpb.Message }
 // change is committed, they still consider themselves learners, and elect no leader.
 type keepCommit struct{ index uint64 }
 
+// savePositions asks the metadata log to write the file of the positions.
+type savePositions struct{}
+
 // flushWAL makes the metadata log write all queued appends with one sync.
 type flushWAL struct{}
 

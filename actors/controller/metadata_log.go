@@ -50,7 +50,10 @@ func (l *metadataLog) Receive(ctx actor.Context) {
 		l.onFlush(ctx)
 	case *saveSnapshot:
 		l.onSaveSnapshot(ctx, msg)
+	case *savePositions:
+		l.onSavePositions()
 	case *actor.Stopped:
+		l.onSavePositions()
 		l.onStopped()
 	}
 }
@@ -83,10 +86,12 @@ var errBlankLog = errors.New("if another directory contains " + metadataLogDir +
 // initialize() writes the first content of a blank log, if this broker founds or joins a cluster. If the broker belongs
 // to a cluster already, a blank log means that entries and votes are lost. In that case, initialize() returns an error.
 func (l *metadataLog) initialize() (storage.WALState, error) {
+	// If this broker remembers a log with its raft id, the controller actor finds the blank log short, and does not use it.
+	lost := l.cfg.others && l.cfg.positions.of(l.cfg.self).RaftID == l.cfg.raftID
 	switch {
-	case l.cfg.foundCluster:
+	case l.cfg.foundCluster && !lost:
 		return l.foundCluster()
-	case l.cfg.join: // after this write, the log is no longer blank when the broker starts again
+	case l.cfg.join || lost: // after this write, the log is no longer blank when the broker starts again
 		mark, err := proto.Marshal(&raftpb.HardState{Commit: proto.Uint64(0)})
 		if err != nil {
 			return storage.WALState{}, err
@@ -249,6 +254,13 @@ func (l *metadataLog) onSaveSnapshot(ctx actor.Context, msg *saveSnapshot) {
 		l.snapshot = index
 	}
 	ctx.Send(ctx.Parent(), &snapshotSaved{snapshot: msg.snapshot})
+}
+
+// onSavePositions writes the file of the positions. The broker can do without this file.
+func (l *metadataLog) onSavePositions() {
+	if err := l.cfg.positions.save(); err != nil {
+		l.logger.Debug("cannot save the positions of the metadata logs", "err", err)
+	}
 }
 
 // fail() closes the log and reports the error to the controller actor. A failed write is never retried.

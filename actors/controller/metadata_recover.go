@@ -44,7 +44,7 @@ func SurveyMetadata(fsys storage.FS, dir *storage.Dir) (MetadataSurvey, error) {
 	if err != nil {
 		return MetadataSurvey{}, err
 	}
-	return log.survey(), log.wal.Close()
+	return log.survey(), errors.Join(log.checkComplete(fsys, dir.Path()), log.wal.Close())
 }
 
 // RegisteredDirectories returns the ids of a broker's log directories that are online according to its metadata log. The

@@ -49,8 +49,8 @@ func (c *controller) observe(ctx actor.Context) {
 	if c.ended || c.node == nil || c.cfg.peers == nil || c.leading || c.following() || now.Before(o.deadline) {
 		return
 	}
-	if c.applying.busy {
-		return // onApplied calls observe again
+	if c.applying.busy || c.awaitsWitnesses() {
+		return // onApplied or the next tick calls observe again
 	}
 	if o.asking { // the last fetch got no reply in time
 		o.leader = wire.NoBroker

@@ -26,19 +26,6 @@ type raftLinks struct {
 // maxSenders limits the size of raftLinks.senders. A full map is emptied, and each sender gets its entry again with its next message.
 const maxSenders = 16
 
-// Send implements raftTransport.
-func (l *raftLinks) Send(m *raftpb.Message) bool {
-	id, known := l.brokerOf(m.GetTo())
-	if !known {
-		return false
-	}
-	data, err := proto.Marshal(m)
-	if err != nil {
-		panic("actors: a raft message cannot be encoded: " + err.Error())
-	}
-	return l.post(id, &wire.RaftStep{Data: data}) == nil
-}
-
 // post() sends a message to the controller actor of another broker.
 func (l *raftLinks) post(to wire.BrokerID, m wire.PeerMessage) error {
 	return postToController(l.sys, to, controllerName, m)
@@ -86,12 +73,31 @@ var betweenVoters = map[raftpb.MessageType]bool{
 	raftpb.MsgSnap: true, raftpb.MsgHeartbeat: true, raftpb.MsgHeartbeatResp: true, raftpb.MsgTimeoutNow: true,
 }
 
+// send sends a raft message to another broker. It returns false if it could not send the message.
+func (c *controller) send(m *raftpb.Message) bool {
+	if c.cfg.brokerOf == nil {
+		return c.cfg.transport != nil && c.cfg.transport.Send(m)
+	}
+	id, known := c.cfg.brokerOf(m.GetTo())
+	if !known {
+		return false
+	}
+	data, err := proto.Marshal(m)
+	if err != nil {
+		panic("actors: a raft message cannot be encoded: " + err.Error())
+	}
+	return c.tell(id, wire.RaftDeliver, data)
+}
+
 // onRaftStep passes a message from another broker to the raft node. It drops messages for another raft id, which were
 // meant for a former metadata log of this broker. It also drops a message that names the raft id of a third broker as
 // its sender.
-func (c *controller) onRaftStep(msg *wire.RaftStep) {
-	if _, linked := c.cfg.peers.Incarnation(msg.Sender); !linked {
-		return // sent before the link broke; such a message could make the raft node follow a dead leader again
+func (c *controller) onRaftStep(ctx actor.Context, msg *wire.RaftStep) {
+	if _, linked := c.cfg.peers.Incarnation(msg.Sender); !linked || !c.witnessing.begun {
+		return // a message from before the link broke could make the raft node follow a dead leader again
+	}
+	if c.onPositions(ctx, msg); c.ended || msg.Purpose != wire.RaftDeliver || len(msg.Data) == 0 {
+		return
 	}
 	m := &raftpb.Message{}
 	err := proto.Unmarshal(msg.Data, m)
@@ -100,23 +106,28 @@ func (c *controller) onRaftStep(msg *wire.RaftStep) {
 		c.logger.Debug("refused a raft message", "peer", msg.Sender, "err", err)
 		return
 	}
+	if err := c.checkLeader(m, msg.Sender); err != nil {
+		c.fail(ctx, err)
+		return
+	}
 	c.onStep(m)
 }
 
 // onLinkUp is called when another broker is linked. It requests votes or fetches the metadata log at once. So brokers that start together
 // elect a leader without waiting for the election timeout. If there is a leader already, the other voters keep it.
-func (c *controller) onLinkUp(ctx actor.Context, _ *system.LinkUp) {
+func (c *controller) onLinkUp(ctx actor.Context, msg *system.LinkUp) {
 	if c.node == nil {
 		return
 	}
-	if !c.leading && c.leaderRaftID == raft.None {
-		c.campaignSoon(wire.NoBroker)
+	if c.witnessing.begun {
+		c.greet(msg.Broker)
 	}
 	c.observe(ctx)
 }
 
 // onLinkDown treats the messages to and from a broker as lost, because its link is down.
 func (c *controller) onLinkDown(ctx actor.Context, msg *system.LinkDown) {
+	c.cfg.positions.setShort(msg.Broker, false)
 	c.serving.linkDown(msg.Broker)
 	c.observing.linkDown(msg.Broker)
 	if c.node == nil {

@@ -171,6 +171,9 @@ func (c *controller) campaignIfRefusing(response *raftpb.Message) {
 }
 
 func (c *controller) campaign() {
+	if c.awaitsWitnesses() {
+		return
+	}
 	if err := c.node.Campaign(); err != nil {
 		c.logger.Debug("raft node has not started an election", "err", err)
 	}

@@ -51,7 +51,7 @@ func (c *controller) onPump(ctx actor.Context) {
 
 // transmit() sends a message to another voter, and reports to the raft node if that fails.
 func (c *controller) transmit(m *raftpb.Message) {
-	sent := c.cfg.transport != nil && c.cfg.transport.Send(m)
+	sent := c.send(m)
 	switch {
 	case m.GetType() == raftpb.MsgSnap:
 		c.snapshotSent(m.GetTo(), sent)
@@ -128,6 +128,8 @@ func (c *controller) onWALAppended(ctx actor.Context, msg *walAppended) {
 			c.fail(ctx, fmt.Errorf("add entries to the metadata log in memory: %w", err))
 			return
 		}
+		c.witnessing.position.Term = max(c.witnessing.position.Term, m.GetTerm())
+		c.notePosition()
 		for _, response := range m.GetResponses() {
 			if response.GetTo() == c.cfg.raftID {
 				c.step(response)
@@ -165,6 +167,7 @@ func (c *controller) apply(ctx actor.Context, msg *entriesApplied) {
 			c.step(response)
 		}
 	}
+	c.notePosition()
 	if c.unsavedVoterChange != 0 {
 		ctx.Send(c.log, &keepCommit{index: c.unsavedVoterChange})
 		c.unsavedVoterChange = 0
@@ -184,6 +187,7 @@ func (c *controller) apply(ctx actor.Context, msg *entriesApplied) {
 	}
 	c.releasePolls(ctx)
 	c.snapshotIfDue(ctx)
+	c.beginWitnessing(ctx)
 	c.campaignIfAlone(ctx)
 	c.oversee(ctx) // reports of dead brokers (wire.Hint) may have arrived before the controller could decide commands
 	c.decideHeld(ctx)

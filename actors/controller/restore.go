@@ -21,8 +21,8 @@ func (c *controller) onWALOpened(ctx actor.Context, msg *walOpened) {
 	var err error
 	if msg.err != nil {
 		err = &metadataDiskError{msg.err}
-	} else {
-		err = c.restore(&msg.state)
+	} else if err = c.restore(&msg.state); err == nil {
+		err = c.checkOpenedLog()
 	}
 	if err != nil {
 		c.fail(ctx, err)
@@ -43,6 +43,7 @@ func (c *controller) onWALOpened(ctx actor.Context, msg *walOpened) {
 	}
 	c.sendImage(ctx, metadata.Diff(before, c.image), nil)
 	c.armTick(ctx)
+	c.beginWitnessing(ctx)
 	c.campaignIfAlone(ctx)
 	c.observe(ctx)
 }
@@ -53,11 +54,14 @@ func (c *controller) onWALOpened(ctx actor.Context, msg *walOpened) {
 // The committed entries in the log may add voters. So campaignIfAlone does nothing until they are applied. apply()
 // calls campaignIfAlone again each time that it has applied entries.
 func (c *controller) campaignIfAlone(ctx actor.Context) {
-	if c.ended || c.applied < c.restored || c.node.BasicStatus().RaftState != raft.StateFollower {
+	if c.ended || c.applied < c.restored || c.awaitsWitnesses() {
 		return
 	}
-	if !c.alone() {
+	state := c.node.BasicStatus().RaftState
+	if !c.alone() && state != raft.StateLeader {
 		c.refuseHeld(ctx)
+	}
+	if !c.alone() || state != raft.StateFollower {
 		return
 	}
 	if err := c.node.Campaign(); err != nil {
@@ -113,6 +117,7 @@ func (c *controller) restore(state *storage.WALState) error {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	c.node, c.restored = node, hardState.GetCommit()
+	c.witnessing.position.Term = hardState.GetTerm()
 	return nil
 }
 

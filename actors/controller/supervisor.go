@@ -24,12 +24,15 @@ import (
 //	a panic, or a temporary error             starts a new one, at once or after a pause
 //	a full disk                               starts a new one every second, until the disk has room
 //	a damaged metadata log                    starts a new one with a blank log, if another broker is the controller
+//	a short metadata log                      starts a logCopier, and a new controller actor once the log is replaced
+//	entries that the leader lacks             treats the log as damaged
 //	another disk error, or too many failures  makes the broker fail
 //
 // A damaged metadata log may lack entries that this broker has acknowledged, or votes that it has cast. So the broker
 // must not vote with its old raft id again. If another broker is the controller, the supervisor sets the damaged log
 // aside and chooses a new raft id. This broker then gets the log from the other brokers, like a new broker. Without
-// another controller, the damaged log may be the only copy, so the supervisor keeps it.
+// another controller, the damaged log may be the only copy, so the supervisor keeps it. A short log is replaced in the
+// same way if the logCopier gets no copy.
 type Supervisor struct {
 	SupervisorConfig
 
@@ -40,6 +43,12 @@ type Supervisor struct {
 	last     error         // reason why the last controller actor stopped
 	wasFull  bool          // the last controller actor stopped because of a full disk
 	refill   bool          // the damaged log was set aside, so the next controller actor copies the log of other brokers
+
+	positions    *positions
+	started      bool                       // a controller actor has been started before
+	dropped      *metadata.Image            // image that the next controller actor must replace as a whole, or nil
+	cancelSearch context.CancelFunc         // ends findOtherController; nil if it does not run
+	note         atomic.Pointer[repairNote] // nil if the log has not been short
 }
 
 // SupervisorConfig lists what a Supervisor needs.
@@ -62,20 +71,12 @@ type SupervisorConfig struct {
 // controllerTick ends the pause before the supervisor starts a new controller actor.
 type controllerTick struct{}
 
-// otherControllerFound reports that another broker is the controller of the cluster, so a damaged metadata log can be
-// replaced.
-type otherControllerFound struct{}
-
 const (
 	firstControllerPause = 50 * time.Millisecond
 	fullDiskPause        = time.Second
 	// maxControllerFailures is how many controller actors may fail in a row. After one more failure, the broker fails,
 	// because it cannot work without the metadata log.
 	maxControllerFailures = 5
-
-	lookForClusterPause = 500 * time.Millisecond
-	// lookForClusterPatience is how long the cluster may be without a controller before a log message tells the operator what to do.
-	lookForClusterPatience = 30 * time.Second
 )
 
 var (
@@ -87,6 +88,9 @@ var (
 func NewSupervisor(cfg SupervisorConfig) *Supervisor {
 	s := &Supervisor{SupervisorConfig: cfg}
 	s.raftID.Store(cfg.RaftID)
+	identity := cfg.Dirs[0].Identity()
+	identity.ClusterID = cmp.Or(identity.ClusterID, cfg.ClusterID)
+	s.positions = loadPositions(cfg.FS, cfg.Dirs[0].Path(), identity)
 	cfg.Sys.InformOfLinks(controllerName)
 	return s
 }
@@ -109,6 +113,8 @@ func (s *Supervisor) Receive(ctx actor.Context, stopping bool) bool {
 		if !stopping {
 			s.Start(ctx)
 		}
+	case *logCopied:
+		s.onLogCopied(ctx, msg)
 	case *otherControllerFound:
 		if !stopping {
 			s.onOtherControllerFound(ctx)
@@ -129,6 +135,7 @@ func (s *Supervisor) Start(ctx actor.Context) {
 	if s.pid != nil {
 		return
 	}
+	s.endSearch()
 	dir := s.Dirs[0]
 	cfg := controllerConfig{
 		raftID: s.raftID.Load(), self: s.Sys.Self, broker: ctx.Self(),
@@ -137,19 +144,28 @@ func (s *Supervisor) Start(ctx actor.Context) {
 		quorum: s.Quorum, reports: s.Reports, known: s.Sys.Image.Load().Image, snapshotBytes: defaultSnapshotBytes, keepBytes: defaultKeepBytes,
 		now: s.Sys.Now, newTopicID: NewTopicID, logger: s.Sys.Logger, full: s.wasFull,
 		applyEntries: (*applyEntries).apply, noteLeader: s.noteLeader,
+		positions: s.positions, first: !s.started, others: !s.Alone && s.Sys.Peers != nil,
 	}
+	cfg.replaceKnown, s.started = cfg.known == s.dropped, true
 	if s.Sys.Peers != nil {
 		links := &raftLinks{sys: s.Sys, senders: make(map[uint64]wire.BrokerID)}
-		cfg.transport, cfg.checkSender, cfg.peers, cfg.post = links, links.checkSender, s.Sys.Peers, links.post
+		cfg.brokerOf, cfg.checkSender, cfg.peers, cfg.post = links.brokerOf, links.checkSender, s.Sys.Peers, links.post
 	}
-	pid, err := s.Sys.Spawn(controllerName, func() actor.Actor { return newController(cfg) })
+	if s.spawn(ctx, newController(cfg)) {
+		s.Client.local.set(s.pid)
+	}
+}
+
+// spawn starts a controller actor or a logCopier, and returns whether it runs.
+func (s *Supervisor) spawn(ctx actor.Context, a actor.Actor) bool {
+	pid, err := s.Sys.Spawn(controllerName, func() actor.Actor { return a })
 	if err != nil {
 		s.Sys.Fail(err)
-		return
+		return false
 	}
 	ctx.Watch(pid)
-	s.pid, s.since = pid, s.Sys.Now()
-	s.Client.local.set(pid)
+	s.pid, s.since, s.last = pid, s.Sys.Now(), nil
+	return true
 }
 
 // noteLeader directs commands and heartbeats to the controller. The controller actor calls it with each image. A new
@@ -187,7 +203,11 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 		return
 	}
 	if s.Sys.Peers != nil && !s.Alone && errors.As(s.last, new(*storage.WALDamage)) {
-		s.findOtherController(ctx, s.last)
+		s.Sys.Logger.Error("metadata log is damaged; it is replaced once another broker is the controller", "err", s.last)
+		s.findOtherController(ctx, 0)
+		return
+	}
+	if s.repair(ctx) {
 		return
 	}
 	s.failures++
@@ -195,7 +215,9 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 		s.Sys.Fail(fmt.Errorf("%w: %w", errControllerGivenUp, cmp.Or(s.last, errControllerStopped)))
 		return
 	}
-	s.Sys.Logger.Warn("controller stopped", "failures", s.failures)
+	if !errors.Is(s.last, errLogCopied) {
+		s.Sys.Logger.Warn("controller stopped", "failures", s.failures)
+	}
 	pause := firstControllerPause << (s.failures - 1)
 	if s.failures == 1 {
 		pause = 0
@@ -206,60 +228,6 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 func (s *Supervisor) respawn(ctx actor.Context, pause time.Duration) {
 	s.last = nil
 	s.Sys.SendAfter(pause, ctx.Self(), &controllerTick{})
-}
-
-// findOtherController looks for another broker that is the controller, and then sends otherControllerFound. It sends the
-// other brokers a command that changes nothing. A reply proves that its sender is the controller, because a broker
-// replies only after a majority of the voters has confirmed its leadership.
-func (s *Supervisor) findOtherController(ctx actor.Context, damage error) {
-	sys, client := s.Sys, s.Client
-	sys.Logger.Error("metadata log is damaged; it is replaced once another broker is the controller", "err", damage)
-	self, began, logged := ctx.Self(), sys.Now(), false
-	command := metadata.FoundCluster{ClusterID: s.Dirs[0].Identity().ClusterID} // changes nothing, since the cluster exists
-	sys.Go(func() {
-		for {
-			for _, id := range sys.Peers.IDs() {
-				asked, cancel := context.WithTimeout(sys.Lost(), askPatience)
-				p := client.askRemote(asked, id, command)
-				cancel()
-				if p.decided {
-					sys.Send(self, &otherControllerFound{})
-					return
-				}
-			}
-			if !logged && sys.Now().Sub(began) > lookForClusterPatience {
-				logged = true
-				sys.Logger.Error("metadata log is damaged and no other broker is the controller: start the other voters; " +
-					"if they are too few for a majority, stop this broker and see 'troupe cluster recover'")
-			}
-			if !sys.Pause(sys.Lost(), lookForClusterPause) {
-				return
-			}
-		}
-	})
-}
-
-// onOtherControllerFound sets the damaged log aside, starts the controller actor with a blank one, and registers the
-// new raft id.
-func (s *Supervisor) onOtherControllerFound(ctx actor.Context) {
-	if s.pid != nil {
-		return
-	}
-	kept, raftID, err := SetAsideMetadataLog(s.FS, s.Dirs, s.Sys.Now())
-	if err != nil {
-		s.Sys.Fail(fmt.Errorf("replace the damaged metadata log: %w", err))
-		return
-	}
-	s.raftID.Store(raftID)
-	s.refill = true
-	s.Sys.Logger.Warn("damaged metadata log was set aside; other brokers send a new one", "kept_as", kept)
-	s.last = nil
-	s.Start(ctx)
-	if known, _ := s.Sys.Image.Load().Registration(s.Sys.Self); known.Incarnation == s.Sys.Incarnation {
-		registration := s.Registration // the metadata still has the old raft id
-		registration.RaftID = raftID
-		s.Client.Report(registration, func() {})
-	}
 }
 
 // NewTopicID returns a random id, never the zero id or the one that Kafka reserves for its metadata topic.

@@ -52,6 +52,9 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 		advice := wire.DiskAdvice(b.ID, trouble)
 		add(wire.StateProblem, strings.ToUpper(advice[:1])+advice[1:]+".", "troupe cluster health", fmt.Sprintf("Broker %d: %s.", b.ID, trouble))
 	}
+	if f, ok := shortMetadata(&b.ClusterBroker); ok {
+		report(&d, wire.StateWarning, f)
+	}
 	if b.Report != nil {
 		b.checkDisks(add)
 		if slow := b.Report.Last().Slow; slow >= slowProduce {
@@ -68,6 +71,20 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 		d.Summary = fmt.Sprintf("Broker %d is running, but needs attention.", b.ID)
 	}
 	return d
+}
+
+// shortMetadata explains that the metadata log of a broker has lost entries or votes. It returns false if the broker has no
+// such warning.
+func shortMetadata(b *wire.ClusterBroker) (wire.Finding, bool) {
+	for _, warning := range b.Warnings {
+		if what, advice, _ := strings.Cut(warning, ": "); strings.HasPrefix(what, wire.ShortMetadataPrefix) && advice != "" {
+			return wire.Finding{
+				Chain:  []string{fmt.Sprintf("Broker %d: %s.", b.ID, what)},
+				Advice: strings.ToUpper(advice[:1]) + advice[1:] + ".", Command: "troupe cluster health",
+			}, true
+		}
+	}
+	return wire.Finding{}, false
 }
 
 // report() adds a finding to a diagnosis. The state of the diagnosis is that of its worst finding.

@@ -220,6 +220,9 @@ func (n *Node) foundCluster() (err error) {
 	if saved := n.savedBootstrap(); saved.Founding {
 		identity.ClusterID = saved.ClusterID
 	} else {
+		if err := n.checkUnused(); err != nil {
+			return err
+		}
 		identity.BrokerID = n.firstBrokerID()
 		if identity.RaftID == 0 {
 			identity.RaftID = newRaftID()

@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"os"
 	"testing"
@@ -34,6 +35,7 @@ func editJSON(t *testing.T, disk *crashfs.FS, name string, fields map[string]any
 		}
 	}
 	maps.Copy(all, fields)
+	delete(all, "crc32c") // as an older version writes meta.json
 	if content, err = json.Marshal(all); err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +61,7 @@ func TestInterruptedFounderContinuesWithSameCluster(t *testing.T) {
 			editJSON(t, disk, "/a/meta.json", map[string]any{"cluster_id": ""})
 			editJSON(t, disk, "/a/beginning.json", map[string]any{"cluster_id": cluster, "directory_id": meta["directory_id"], "founding": true})
 			if !metadataLog {
-				if err := disk.RemoveAll("/a/__cluster_metadata"); err != nil {
+				if err := errors.Join(disk.RemoveAll("/a/__cluster_metadata"), disk.Remove("/a/metadata-positions")); err != nil {
 					t.Fatal(err)
 				}
 			}

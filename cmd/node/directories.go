@@ -60,7 +60,7 @@ func (n *Node) openDirectories(context.Context) error {
 		}
 		dir, err := storage.OpenDir(n.opts.FS, f.path, cfg, n.log)
 		if err != nil {
-			return fmt.Errorf("log directory %s: %w", n.cfg.Data[i], err)
+			return directoryError(n.cfg.Data, i, err)
 		}
 		n.dirs = append(n.dirs, dir)
 		if i == 0 {
@@ -129,7 +129,7 @@ func findDirectories(fsys storage.FS, data []string) ([]foundDirectory, error) {
 		}
 		identity, err := storage.ReadIdentity(fsys, absolute)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("log directory %s: %w", path, err)
+			return nil, directoryError(data, i, err)
 		}
 		found[i] = foundDirectory{absolute, identity}
 	}

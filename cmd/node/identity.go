@@ -2,7 +2,9 @@ package node
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
@@ -38,6 +40,29 @@ func (n *Node) checkIdentities(found []foundDirectory) error {
 		return fmt.Errorf("node.id is %d, but %s belongs to broker %d: remove node.id, or use another directory", id, found[0].path, first.BrokerID)
 	}
 	return nil
+}
+
+// directoryError returns the error for the log directory data[i]. If its meta.json is lost, the error says how the broker
+// gets its records again.
+func directoryError(data []string, i int, err error) error {
+	if !errors.Is(err, storage.ErrIdentityLost) {
+		return fmt.Errorf("log directory %s: %w", data[i], err)
+	}
+	remedy := "start the broker with only empty directories and --join HOST:PORT of a running broker"
+	if i > 0 {
+		remedy = fmt.Sprintf("move the directory away and run 'troupe cluster replace-directory %s --data %s'", data[i], data[0])
+	}
+	return fmt.Errorf("log directory %s: %w: restore meta.json; or, if other brokers have replicas of all partitions, %s", data[i], err, remedy)
+}
+
+// checkUnused returns an error if the first directory has a metadata log, although its meta.json names no cluster. The broker
+// must not found a cluster with the log of another one.
+func (n *Node) checkUnused() error {
+	_, err := n.opts.FS.Stat(filepath.Join(n.dirs[0].Path(), metadataLogDir))
+	if err != nil {
+		return nil //nolint:nilerr // without a log there is nothing to protect, and a broken disk fails the next write
+	}
+	return directoryError(n.cfg.Data, 0, fmt.Errorf("%w: there is a metadata log, but meta.json names no cluster", storage.ErrIdentityLost))
 }
 
 // metadataLogDir is the name of the metadata log in the first directory.

@@ -367,14 +367,19 @@ func (n *Node) CheckReady() error {
 	if n.serving.Load() {
 		return cmp.Or(n.claim.current(n.opts.Now()), n.broker.Ready())
 	}
+	if broker := n.actors.Load(); broker != nil {
+		if warnings := broker.MetadataWarnings(); len(warnings) > 0 {
+			return errors.New("the broker is starting or stopping: " + warnings[0])
+		}
+	}
 	if waiting := n.status.Load(); waiting != nil {
 		return errors.New("the broker is starting or stopping: " + *waiting)
 	}
 	return errors.New("the broker is starting or stopping")
 }
 
-// Ended delivers an error when the broker has failed or must be started again. After a YieldedError, a LeftBehindError or a
-// DirectoryBackError, start the broker again. The caller must call Stop in every case.
+// Ended delivers an error when the broker has failed or must be started again. After a YieldedError, a LeftBehindError, a
+// DirectoryBackError or ErrOutdatedMetadata, start the broker again. The caller must call Stop in every case.
 func (n *Node) Ended() <-chan error { return n.ended }
 
 // Broker returns the actors of the broker, for tests.

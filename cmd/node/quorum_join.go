@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"path/filepath"
 	"slices"
@@ -56,13 +58,14 @@ var secured = []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 // first directory is new, or has the file meeting.json.
 func (n *Node) usesQuorum() (bool, error) {
 	first := n.cfg.Data[0]
-	var identity storage.Identity
-	if err := readJSON(n.opts.FS, filepath.Join(first, "meta.json"), &identity); err != nil {
-		return false, fmt.Errorf("log directory %s: %w", first, err)
+	identity, err := storage.ReadIdentity(n.opts.FS, first)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, directoryError(n.cfg.Data, 0, err)
 	}
 	var saved savedQuorumUse
 	if err := readJSON(n.opts.FS, filepath.Join(first, quorumFile), &saved); err != nil {
-		return false, err
+		n.log.Warn("cannot read a state file; it counts as present", "file", quorumFile, "err", err)
+		return true, nil
 	}
 	return identity.Blank() || saved.DirectoryID == identity.DirectoryID, nil
 }

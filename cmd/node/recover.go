@@ -150,7 +150,7 @@ func (r *Recovery) survey() error {
 func loadRecovery(fsys storage.FS, dir *storage.Dir) (savedRecovery, error) {
 	var mark savedRecovery
 	if err := readJSON(fsys, filepath.Join(dir.Path(), recoveryFile), &mark); err != nil {
-		return savedRecovery{}, err
+		return savedRecovery{}, fmt.Errorf("%w: a recovery was not finished; remove this file, and run \"troupe cluster recover\" again", err)
 	}
 	if mark.DirectoryID != dir.Identity().DirectoryID {
 		return savedRecovery{}, nil

@@ -174,7 +174,7 @@ func (b *virtualBroker) serve(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return err
-		case errors.As(err, new(*node.YieldedError)), errors.As(err, new(*node.DirectoryBackError)):
+		case errors.As(err, new(*node.YieldedError)), errors.As(err, new(*node.DirectoryBackError)), errors.Is(err, node.ErrOutdatedMetadata):
 		case errors.As(err, &left):
 			cfg.Join = append(slices.Clone(cfg.Join), left.Join)
 		default:

@@ -219,8 +219,8 @@ func newLogger(w io.Writer, format, level string) (log brokerLog, err error) {
 const ballastBytes = 32 << 20
 
 // serve() runs a broker until a signal cancels ctx, or until the broker ends by itself. It starts the broker again to
-// join another cluster (node.YieldedError, node.LeftBehindError), or to use a disk that is mounted again
-// (node.DirectoryBackError).
+// join another cluster (node.YieldedError, node.LeftBehindError), to use a disk that is mounted again
+// (node.DirectoryBackError), or to copy the metadata of its cluster (node.ErrOutdatedMetadata).
 func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	// If the process that reads the broker's output ends, the next write causes SIGPIPE. This signal must not end the broker.
 	signal.Ignore(syscall.SIGPIPE)
@@ -238,7 +238,7 @@ func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceM
 		case ctx.Err() != nil:
 			return err
 		case errors.As(err, &yielded): // the data directory has the addresses of the cluster to join
-		case errors.As(err, new(*node.DirectoryBackError)):
+		case errors.As(err, new(*node.DirectoryBackError)), errors.Is(err, node.ErrOutdatedMetadata):
 		case errors.As(err, &left):
 			cfg.Join = append(slices.Clone(cfg.Join), left.Join)
 		default:

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -66,7 +68,10 @@ func newLogDump() *cobra.Command {
 				return show(d)
 			})
 			if err == nil && !shown {
-				_, err = summarize(path)
+				var there logSummary
+				if there, err = summarize(path); err == nil && there.partitions == 0 && there.metadata != "" {
+					err = errors.New("this is the cluster's metadata log, not a partition; troupe log verify can check it")
+				}
 			}
 			if err != nil {
 				return fmt.Errorf("dump %s: %w", path, err)
@@ -264,12 +269,12 @@ func newLogVerify() *cobra.Command {
 		Use:   "verify PATH...",
 		Short: "Check log files, and exit with 1 if one is damaged",
 		Long: `Verify checks the checksum of every batch, the order of batches and segments, and whether indexes, snapshots
-and checkpoints agree with them. It prints the file and the offset of each damaged place.
+and checkpoints agree with them. It also checks the cluster's metadata log, and whether this log has lost its end. It
+prints the file and the offset of each damaged place.
 ` + logPathHelp + `
 
 An unfinished write at the end of a log counts as damage too, although a broker repairs it at the next start. If a
-broker uses the directory, this may just be a write in progress. Verify does not check the cluster's metadata log,
-because the broker does that when it starts.`,
+broker uses the directory, this may just be a write in progress.`,
 		Example: `  troupe log verify troupe-data
   troupe log verify troupe-data/access-log-0 --json`,
 		Args: oneOrMore("PATH"),
@@ -282,10 +287,7 @@ because the broker does that when it starts.`,
 			if err != nil {
 				return fmt.Errorf("verify %s: %w", path, err)
 			}
-			if _, err := io.WriteString(cmd.ErrOrStderr(), there.notChecked()); err != nil {
-				return err
-			}
-			damages, err := storage.Verify(storage.OSFS{}, path)
+			damages, err := verifyPath(path, there.metadata)
 			if err != nil {
 				return fmt.Errorf("verify %s: %w", path, err)
 			}
@@ -308,6 +310,18 @@ because the broker does that when it starts.`,
 		return unread
 	}
 	return cmd
+}
+
+// verifyPath checks the files of the partitions at a path, and the metadata log in the directory metadata unless that is "".
+func verifyPath(path, metadata string) (damages []storage.Damage, err error) {
+	if absolute, _ := filepath.Abs(path); absolute != metadata {
+		damages, err = storage.Verify(storage.OSFS{}, path)
+	}
+	if err != nil || metadata == "" {
+		return damages, err
+	}
+	more, err := node.VerifyMetadata(storage.OSFS{}, metadata)
+	return append(damages, more...), err
 }
 
 func printDamages(out io.Writer, path string, there *logSummary, damages []storage.Damage) error {

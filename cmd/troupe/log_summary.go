@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,8 +12,8 @@ import (
 type logSummary struct {
 	partitions, segments, bytes int64
 
-	file      bool     // the path is a single file
-	unchecked []string // directories with the cluster's metadata log, which "troupe log verify" does not check
+	file     bool   // the path is a single file
+	metadata string // directory of the cluster's metadata log, or ""
 }
 
 // metadataDir is the directory of the cluster's metadata log, which has its own format.
@@ -25,8 +24,8 @@ var (
 	partitionDirName = regexp.MustCompile(`.-[0-9]+`)
 )
 
-// summarize() counts the segments in a partition directory or in a log directory. It returns an error if the directory has no segment,
-// because the user has probably given the wrong path.
+// summarize() counts the segments in a partition directory or in a log directory. It returns an error if the directory has no segment
+// and no metadata log, because the user has probably given the wrong path.
 func summarize(path string) (logSummary, error) {
 	var found logSummary
 	info, err := os.Stat(path)
@@ -38,7 +37,8 @@ func summarize(path string) (logSummary, error) {
 		return found, nil
 	}
 	if absolute, err := filepath.Abs(path); err == nil && filepath.Base(absolute) == metadataDir {
-		return found, errors.New("this is the cluster's metadata log, not a partition; troupe log cannot read it, and the broker checks it at every start")
+		found.metadata = absolute
+		return found, nil
 	}
 	if err := found.partition(path); err != nil {
 		return found, err
@@ -51,14 +51,14 @@ func summarize(path string) (logSummary, error) {
 		switch {
 		case !entry.IsDir():
 		case entry.Name() == metadataDir:
-			found.unchecked = append(found.unchecked, filepath.Join(path, metadataDir))
+			found.metadata = filepath.Join(path, metadataDir)
 		case partitionDirName.MatchString(entry.Name()):
 			if err := found.partition(filepath.Join(path, entry.Name())); err != nil {
 				return found, err
 			}
 		}
 	}
-	if found.partitions == 0 {
+	if found.partitions == 0 && found.metadata == "" {
 		return found, errors.New("there is no partition here; give a --data directory of the broker, or the directory of a partition in it")
 	}
 	return found, nil
@@ -92,23 +92,17 @@ func (s *logSummary) add(info os.FileInfo) {
 // String returns text such as "66 partitions, 71 segments, 420.3 MB".
 func (s *logSummary) String() string {
 	var parts []string
-	if !s.file {
+	if s.partitions > 0 {
 		parts = append(parts, plural(s.partitions, "partition"))
 	}
 	if s.segments > 0 {
 		parts = append(parts, plural(s.segments, "segment"), megabytes(s.bytes))
 	}
+	if s.metadata != "" {
+		parts = append(parts, "the metadata log")
+	}
 	if len(parts) == 0 {
 		return "1 file"
 	}
 	return strings.Join(parts, ", ")
-}
-
-// notChecked returns a line for each directory that "troupe log verify" does not check.
-func (s *logSummary) notChecked() string {
-	var lines strings.Builder
-	for _, dir := range s.unchecked {
-		fmt.Fprintf(&lines, "not checked: %s\n", dir)
-	}
-	return lines.String()
 }

@@ -93,18 +93,12 @@ func TestLogDumpShowsTransactionsAsJSON(t *testing.T) {
 func TestLogVerifyNamesFileAndOffsetOfDamage(t *testing.T) {
 	dir, segment := writtenLog(t)
 	sound := inProcess(t, "", "log", "verify", dir, segment)
-	if sound.code != exitDone || sound.out != dir+": 1 partition, 1 segment, 0.0 MB: no damage\n"+segment+": 1 segment, 0.0 MB: no damage\n" {
+	if sound.code != exitDone || sound.out != dir+": 1 partition, 1 segment, 0.0 MB, the metadata log: no damage\n"+segment+": 1 segment, 0.0 MB: no damage\n" {
 		t.Errorf("verify of intact files: exit code = %d, want 0\n%s", sound.code, sound.out)
 	}
-	metadata := filepath.Join(dir, metadataDir)
-	if sound.err != "not checked: "+metadata+"\n" {
-		t.Errorf("stderr of verify = %q, want the directory that it does not check", sound.err)
-	}
-	for _, wrong := range []string{metadata, t.TempDir()} {
-		for _, verb := range []string{"verify", "dump"} {
-			if got := inProcess(t, "", "log", verb, wrong); got.code != exitFailed || got.out != "" || !strings.Contains(got.err, "partition") {
-				t.Errorf("log %s %s: exit code = %d, stdout = %q, stderr = %q, want a failure", verb, wrong, got.code, got.out, got.err)
-			}
+	for _, wrong := range [][2]string{{"dump", filepath.Join(dir, metadataDir)}, {"dump", t.TempDir()}, {"verify", t.TempDir()}} {
+		if got := inProcess(t, "", "log", wrong[0], wrong[1]); got.code != exitFailed || got.out != "" || !strings.Contains(got.err, "partition") {
+			t.Errorf("log %s: exit code = %d, stdout = %q, stderr = %q, want a failure", wrong, got.code, got.out, got.err)
 		}
 	}
 	if out := must(t, "", "log", "verify", dir, "--json"); strings.TrimSpace(out) != "[]" {
@@ -129,5 +123,37 @@ func TestLogVerifyNamesFileAndOffsetOfDamage(t *testing.T) {
 	}
 	if got := inProcess(t, "", "log", "dump", segment); got.code != exitFailed || !strings.Contains(got.out, "DAMAGED") {
 		t.Errorf("dump of a damaged file: exit code = %d, want 1\n%s", got.code, got.out)
+	}
+}
+
+func TestLogVerifyChecksTheMetadataLog(t *testing.T) {
+	intact, _ := writtenLog(t)
+	if got := must(t, "", "log", "verify", filepath.Join(intact, metadataDir)); !strings.HasSuffix(got, ": the metadata log: no damage\n") {
+		t.Errorf("verify of an intact metadata log = %q, want no damage", got)
+	}
+	for name, c := range map[string]struct {
+		pattern string
+		change  func([]byte) []byte
+		want    string
+	}{
+		"a flipped bit in a segment":  {"*.wal", func(b []byte) []byte { b[len(b)/2] ^= 1; return b }, "a frame is invalid"},
+		"a flipped bit in a snapshot": {"*.snapshot", func(b []byte) []byte { b[len(b)-1] ^= 1; return b }, ".snapshot: position"},
+		"a halved segment":            {"*.wal", func(b []byte) []byte { return b[:len(b)/2] }, "but had reached entry"},
+	} {
+		dir := t.TempDir()
+		if err := os.CopyFS(dir, os.DirFS(intact)); err != nil {
+			t.Fatal(err)
+		}
+		files, _ := filepath.Glob(filepath.Join(dir, metadataDir, c.pattern))
+		content, err := os.ReadFile(files[len(files)-1])
+		if err == nil {
+			err = os.WriteFile(files[len(files)-1], c.change(content), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := inProcess(t, "", "log", "verify", dir); got.code != exitFailed || !strings.Contains(got.out, c.want) {
+			t.Errorf("%s: exit code = %d, stdout = %q, want a failure with %q", name, got.code, got.out, c.want)
+		}
 	}
 }

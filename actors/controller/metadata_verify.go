@@ -1,0 +1,53 @@
+package controller
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	raftpb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// VerifyMetadata checks the files of the metadata log at path, and whether the log reaches as far as its broker
+// remembers. It writes nothing, and may run while a broker uses the log.
+func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
+	// The position is read first, because the log of a running broker grows.
+	var confirmed wire.MetadataPosition
+	identity, err := storage.ReadIdentity(fsys, filepath.Dir(path))
+	if err == nil && filepath.Base(path) == metadataLogDir { // otherwise the log is a copy, or was set aside
+		confirmed = loadPositions(fsys, filepath.Dir(path), identity).of(identity.BrokerID)
+	}
+	found, err := storage.VerifyWAL(fsys, path)
+	if err != nil || confirmed.LastIndex == 0 || slices.ContainsFunc(found, func(d storage.Damage) bool { return !d.Tail }) {
+		return found, err
+	}
+	own := wire.MetadataPosition{RaftID: identity.RaftID}
+	if state, err := storage.SalvageWAL(fsys, path); err == nil { // a blank log has no snapshot, which is an error here
+		var hardState raftpb.HardState
+		if err := proto.Unmarshal(state.HardState, &hardState); err != nil {
+			return found, fmt.Errorf("read the hard state of the metadata log: %w", err)
+		}
+		own.Term, own.LastTerm, own.LastIndex = hardState.GetTerm(), state.Snapshot.Term, state.Snapshot.Index
+		if n := len(state.Entries); n > 0 {
+			own.LastTerm, own.LastIndex = state.Entries[n-1].Term, state.Entries[n-1].Index
+		}
+	}
+	if metadata.WentBack(own, confirmed) {
+		found = append(found, storage.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)})
+	}
+	return found, nil
+}
+
+// checkComplete returns a *storage.WALDamage if the log does not reach as far as its broker remembers.
+func (l *offlineLog) checkComplete(fsys storage.FS, dir string) error {
+	own := wire.MetadataPosition{RaftID: l.identity.RaftID, Term: l.latest, LastTerm: l.term, LastIndex: l.index}
+	if confirmed := loadPositions(fsys, dir, l.identity).of(l.identity.BrokerID); metadata.WentBack(own, confirmed) {
+		return &storage.WALDamage{File: filepath.Join(dir, metadataLogDir), Reason: describeLoss(own, confirmed, ownWitness)}
+	}
+	return nil
+}

@@ -1,0 +1,15 @@
+package node
+
+import (
+	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/storage"
+)
+
+// ErrOutdatedMetadata ends a broker that has used a metadata log from an earlier time, for example from a restored disk.
+// After a restart, the broker copies the metadata of its cluster.
+var ErrOutdatedMetadata = controller.ErrOutdatedMetadata
+
+// VerifyMetadata checks the metadata log at a path. It writes nothing, and may run while a broker uses the log.
+func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
+	return controller.VerifyMetadata(fsys, path)
+}
