@@ -167,6 +167,9 @@ func (s *shop) createTopic(name string, configs map[string]string, replicas ...w
 		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: key, Value: &value})
 	}
 	s.await("create the topic "+name, func(ctx context.Context) error {
+		if err := s.brokers[2].ready(ctx); err != nil {
+			return err
+		}
 		err := s.brokers[2].running.Load().Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err
 		if errors.Is(err, wire.TopicAlreadyExists) { // an earlier attempt has created it
 			return nil
