@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"flag"
 	"maps"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -218,9 +217,6 @@ func TestOneDamagedDiskNeverOverrulesIntactReplicas(t *testing.T) {
 				unseen = slices.DeleteFunc(unseen, func(usual string) bool { return usual == row })
 				if *thorough || slices.Contains(usualRows, row) {
 					t.Run(row, func(t *testing.T) {
-						if slices.Contains(failingRows, row) && os.Getenv("TROUPE_TEST_FAILING") == "" {
-							t.Skip("known to fail; TROUPE_TEST_FAILING=1 runs it")
-						}
 						t.Parallel()
 						base.run(t, func(s *shop) { s.survive(kind, damage, o) })
 					})
