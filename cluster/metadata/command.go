@@ -73,8 +73,9 @@ const versionShares = 5
 // share group could not process. Older brokers make no such copies.
 const versionDeadLetters = 6
 
-// versionShortReplicas is the first metadata version in which the last known ELR can have all replicas. Older controllers
-// would elect any of them. Brokers that support this version also list their starts in their log directories.
+// versionShortReplicas is the first metadata version in which the last known ELR can have all replicas, and in which the
+// ELR waits for reports. Older controllers would elect any replica of such a partition. Brokers that support this version also list
+// their starts in their log directories.
 const versionShortReplicas = 7
 
 // refused() returns a decision that changes nothing, with err as the reply.

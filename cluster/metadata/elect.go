@@ -12,7 +12,7 @@ type rules struct {
 	reports      func(p *partition, replica int) (ReplicaReport, bool)
 	damaged      func(p *partition) ReplicaSet // replicas that cannot read all committed records
 	started      func(wire.BrokerID) bool      // Env.JustStarted
-	comparesAll  bool                          // whether all replicas compare their logs once none is complete
+	comparesAll  bool                          // whether replicas in the ELR, and short replicas, compare their logs
 }
 
 // waitsFor says which replicas must have reported their log ends before one of them is elected.
@@ -171,7 +171,7 @@ func (p *partition) markIncomplete(member ReplicaSet) {
 // markShort is markIncomplete for a replica whose disk has lost durable records. If no complete replica is left, any other
 // replica may have more records than this one. So all replicas form the last known ELR.
 func (r *rules) markShort(p *partition, member ReplicaSet) {
-	last := p.isr|p.elr == member
+	last := p.isr|p.elr|p.lastKnownELR == member
 	p.markIncomplete(member)
 	if last && r.comparesAll {
 		p.lastKnownELR = p.all()

@@ -30,6 +30,9 @@ func (r *rules) chooseFrom(p *partition, candidates ReplicaSet) (leader int8, wa
 		}
 		return leader, leader == noLeader
 	}
+	if !r.comparesAll {
+		return leader, false // an older controller would take the wait for the permission of an unclean election
+	}
 	if compared := r.firstUsable(p, best); reported.size() >= 2 && compared != noLeader {
 		return compared, false
 	}

@@ -14,11 +14,11 @@ type trio struct {
 	id wire.TopicID
 }
 
-func newTrio(t *testing.T, minISR string) trio {
+func newTrio(t *testing.T, minISR string, configs ...wire.ConfigValue) trio {
 	c := newCluster(t, 3)
 	topic := wire.NewTopic{
 		Name: "t", Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{1, 2, 3}},
-		Configs: []wire.ConfigValue{{Name: "min.insync.replicas", Value: &minISR}},
+		Configs: append(configs, wire.ConfigValue{Name: "min.insync.replicas", Value: &minISR}),
 	}
 	return trio{c, c.do(CreateTopics{Topics: []wire.NewTopic{topic}}).([]wire.CreatedTopic)[0].ID}
 }
@@ -179,4 +179,39 @@ func TestFollowerWithCommittedRecordsReplacesShortLeader(t *testing.T) {
 	c.do(ReportReplicas{1, 1, []ReportedReplica{{Topic: c.id, LastEpoch: refusal.LeaderEpoch, End: 101}}})
 	c.reportLog(2, 1000, 0)
 	c.expectLeader("after the leader has appended records", 1, true)
+}
+
+// With durability=replicated, the broker that registers last after a power cut is the last known ELR before it opens its logs.
+func TestShortReplicaInLastKnownELRDoesNotOverruleOthers(t *testing.T) {
+	for name, lose := range map[string]func(trio){
+		"missing files": func(c trio) { c.loseTail(3) },
+		"older copy":    func(c trio) { c.restartWith(3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			replicated := "replicated"
+			c := newTrio(t, "2", wire.ConfigValue{Name: "durability", Value: &replicated})
+			c.fence(true, 1, 2, 3)
+			for id := wire.BrokerID(1); id <= 3; id++ {
+				rebooted := registration(id, 2)
+				rebooted.Fenced, rebooted.BootID = true, "boot-2"
+				c.do(rebooted)
+			}
+			lose(c)
+			c.fence(false, 1, 2, 3)
+			c.reportLog(3, 0, 0)
+			c.reportLog(1, 990, 0)
+			c.reportLog(2, 1000, 0)
+			c.expectLeader("with an empty log on broker 3", 2, true)
+		})
+	}
+}
+
+// An older controller elects any replica of a partition that waits for reports, also in a topic without unclean elections.
+func TestELRDoesNotWaitForReportsBeforeUpgradeIsFinished(t *testing.T) {
+	c := newTrio(t, "2")
+	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionShortReplicas - 1}})
+	c.env.JustStarted = func(wire.BrokerID) bool { return true }
+	c.fence(true, 1, 2, 3)
+	c.fence(false, 1)
+	c.expectLeader("while an older controller can take over", 1, false)
 }

@@ -27,13 +27,15 @@ func (c LoseTails) Decide(img *Image, env Env) Decision {
 	for _, tp := range c.Replicas {
 		t, p, _ := img.partition(tp.Topic, tp.Partition)
 		member := p.member(c.Broker)
-		if (p.isr|p.elr)&member == 0 || seen[tp] {
-			continue // the replica is neither in the ISR nor in the ELR, or it is listed twice
+		if member == 0 || seen[tp] {
+			continue // the broker has no such replica, or it is listed twice
 		}
 		seen[tp] = true
 		r := img.rulesOf(t, env, img.availability)
-		r.markShort(&p, member)
-		changes = append(changes, r.next(&p))
+		before := p.state
+		if r.markShort(&p, member); p.state != before {
+			changes = append(changes, r.next(&p))
+		}
 	}
 	return Decision{Records: partitionsChanged(changes)}
 }
