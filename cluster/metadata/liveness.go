@@ -36,7 +36,7 @@ func SessionTimeoutOf(l *Local) time.Duration {
 //	unfenced ── no heartbeat for its session timeout ─────────────────────────> fenced
 //	         ── its process is gone: connections break, new ones are refused ─>
 //	         ── gossip says that it is dead, and its lease has ended ─────────>
-//	fenced   ── heartbeat, its disk works, it has applied its registration ───> unfenced
+//	fenced   ── heartbeat, its disk works, it has applied its fencing ────────> unfenced
 //
 // Gossip that a broker is alive has no effect, because even a broker with a hung disk answers gossip. A broker that
 // considers another one dead sends a hint to the controller. The hint names the incarnation of the dead broker, since the
@@ -70,6 +70,7 @@ type session struct {
 	fencing       string    // why the controller has begun to fence the broker, or ""; the broker gets no more leases
 	fenced        bool
 	fencedSince   time.Time
+	fencedIndex   uint64    // index of the first image in which this controller has seen the broker fenced
 	readyAt       time.Time // first heartbeat after the broker has opened its logs; zero: none
 	settled       bool      // comparisonWait has passed since readyAt
 }
@@ -96,7 +97,7 @@ func (l *Liveness) follow(img *Image, now time.Time) {
 			l.sessions[b.ID] = s
 		}
 		if b.Fenced && !s.fenced {
-			s.fencedSince = now
+			s.fencedSince, s.fencedIndex = now, img.Index()
 		}
 		s.fenced = b.Fenced
 	}
@@ -139,7 +140,8 @@ func (l *Liveness) Heartbeat(m *wire.Heartbeat, img *Image, now time.Time) (wire
 	}
 	state := BrokerState{ID: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: m.ShuttingDown}
 	ready := m.Applied >= b.RegisteredAt()
-	if m.DiskHealthy && !state.ShuttingDown && ready {
+	// An image from before the fencing shows the broker as the leader of partitions that other brokers lead now.
+	if m.DiskHealthy && !state.ShuttingDown && ready && m.Applied >= s.fencedIndex {
 		state.Fenced = false
 	}
 	settles := ready && s.settle(now)

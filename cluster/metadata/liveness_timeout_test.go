@@ -89,3 +89,23 @@ func TestHeartbeatAtEndOfSuspensionDoesNotExtendSessionFurther(t *testing.T) {
 	expectFenced(t, w.tick())
 	expectFenced(t, w.pass(SessionTimeout, 1, 2), 3)
 }
+
+// With a lease, the broker would answer clients for the partitions that its old image shows it leading.
+func TestBrokerStaysFencedUntilItHasAppliedItsFencing(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		w := newWatch(t, 3)
+		lagging := w.healthy(3)
+		expectFenced(t, w.pass(SessionTimeout, 1, 2), 3)
+		if failover {
+			w.live.Begin(w.img, w.now)
+		}
+		w.heartbeat(lagging)
+		if reply := w.heartbeat(lagging); !reply.Fenced {
+			t.Errorf("reply to a broker with an image from before its fencing (failover: %t) = %+v, want Fenced", failover, reply)
+		}
+		caughtUp := w.healthy(3)
+		w.do(ChangeBrokers{Brokers: []BrokerState{{ID: 2, Epoch: w.img.broker(2).Epoch, ShuttingDown: true}}})
+		w.heartbeat(caughtUp) // later entries do not keep the broker fenced
+		expectFenced(t, w.fenced())
+	}
+}
