@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -19,7 +20,12 @@ type shard struct {
 
 	batch uint64      // number of the last batch that the shard has emitted
 	begun wire.Offset // log end offset before the latest checkpoint, a series of records with a snapshot of every state
+
+	cleanup *time.Timer // sends the first topicsDeleted; nil until the partition is loaded
 }
+
+// maxImageDelay is the longest time until a new shard has the metadata image that the previous shard had.
+const maxImageDelay = 10 * time.Second
 
 // The type ask is a request to the coordinator of a state.
 type ask struct {
@@ -70,19 +76,24 @@ func (f *fold) End() {
 	}
 }
 
-// Loaded implements coordinator.State. It also deletes the states for topics that were deleted while the shard was loading.
+// Loaded implements coordinator.State. The shard deletes the states for topics that were deleted before it was loaded, but
+// only after maxImageDelay: until then, a missing topic may be newer than the image.
 func (s *shard) Loaded(ctx actor.Context, loaded coordinator.Fold) {
 	f := loaded.(*fold)
 	s.rules = recordRules(f.rules, s.runtime.Sys.Now())
 	s.runtime.Logger.Log(context.Background(), f.Level(), "states of share groups loaded", "states", s.rules.Len(), "records", f.Records, "skipped", f.Skipped)
-	s.perform(ctx, s.rules.TopicsChanged(s.runtime.Sys.Image.Load(), s.runtime.Sys.Now()), nil)
+	s.cleanup = s.runtime.Sys.SendAfter(maxImageDelay, ctx.Self(), &topicsDeleted{})
 }
 
 // Committed implements coordinator.State.
 func (s *shard) Committed(actor.Context) {}
 
 // Stopping implements coordinator.State. It sends no answers: Shares.Ask returns an error to the waiting callers when the shard ends.
-func (s *shard) Stopping() {}
+func (s *shard) Stopping() {
+	if s.cleanup != nil {
+		s.cleanup.Stop()
+	}
+}
 
 // perform() appends the records of an event. The answer waits until these records and all earlier ones are committed.
 func (s *shard) perform(ctx actor.Context, e share.StateEffects, reply chan<- *wire.ShareState) {
