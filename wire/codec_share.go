@@ -59,6 +59,9 @@ func (b *ShareStateBatch) fields(c *codec) {
 func (m *ReadShareState) fields(c *codec) {
 	c.message(&m.ShareKey)
 	number(c, &m.LeaderEpoch)
+	if c.more() {
+		listOrNil(c, &m.Ends)
+	}
 }
 
 func (m *WriteShareState) fields(c *codec) {

@@ -10,7 +10,7 @@ func shareSamples() map[string]Message {
 	key := ShareKey{Group: "workers", TopicPartition: TopicPartition{Topic: someTopic, Partition: 3}}
 	batches := []ShareStateBatch{{First: 5, Last: 1 << 40, State: ShareArchived, Deliveries: 5}}
 	return map[string]Message{
-		"read share state":       &ReadShareState{ShareKey: key, LeaderEpoch: 4},
+		"read share state":       &ReadShareState{ShareKey: key, LeaderEpoch: 4, Ends: []EpochEnd{{LeaderEpoch: 3, EndOffset: 90}}},
 		"write share state":      &WriteShareState{ShareKey: key, StateEpoch: 2, LeaderEpoch: 4, StartOffset: 1 << 41, CompleteCount: 7, Batches: batches},
 		"initialize share state": &InitializeShareState{ShareKey: key, StateEpoch: 3, StartOffset: NoOffset, Keep: true},
 		"delete share state":     &DeleteShareState{ShareKey: key, StateEpoch: 3},

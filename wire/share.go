@@ -89,6 +89,9 @@ type ReadShareState struct {
 	ShareKey
 
 	LeaderEpoch LeaderEpoch
+	// Ends says where the earlier leader epochs end in the leader's log, in order. An element applies to its epoch, and to the
+	// lower epochs that have no earlier element. The list is empty if the leader has an older version.
+	Ends []EpochEnd
 }
 
 // WriteShareState changes the state of some records.

@@ -41,7 +41,7 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 	}
 	r.shares[key.Group] = w
 	ps, self, reset, now := r.partitions, r.self, w.config.reset, r.sys.Now()
-	ps.AskShareState(&wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch}, func(state *wire.ShareState) {
+	ps.AskShareState(&wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch, Ends: r.epochEnds()}, func(state *wire.ShareState) {
 		loaded := &shareLoaded{window: w, state: state, err: state.Err}
 		if loaded.err == nil && state.StartOffset == wire.NoOffset {
 			loaded.reset, loaded.err = ps.firstShared(key.TopicPartition, reset.Timestamp(now))
@@ -49,6 +49,17 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 		ps.Sys.Send(self, loaded)
 	})
 	return w
+}
+
+// epochEnds returns the value of wire.ReadShareState.Ends.
+func (r *replicaActor) epochEnds() (ends []wire.EpochEnd) {
+	for _, e := range r.log.Epochs() {
+		ends = append(ends, wire.EpochEnd{LeaderEpoch: e.LeaderEpoch - 1, EndOffset: e.StartOffset})
+	}
+	if r.log.LastEpoch() < r.epoch {
+		ends = append(ends, wire.EpochEnd{LeaderEpoch: r.epoch - 1, EndOffset: r.log.EndOffset()})
+	}
+	return ends
 }
 
 // firstShared returns the offset at which a new group begins to read: that of the first record with the given timestamp

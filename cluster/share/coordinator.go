@@ -56,6 +56,7 @@ type state struct {
 	batches  []wire.ShareStateBatch
 	created  int64 // milliseconds since 1970
 	updates  int   // number of updates since the last snapshot
+	moved    bool  // a leader has moved the start offset since the state was initialized
 }
 
 // CoordinatorConfig has the settings of share coordinators.
@@ -122,7 +123,27 @@ func (s *state) merge(update *state) {
 	for _, b := range update.batches {
 		s.put(b)
 	}
+	s.moved = s.moved || update.start > s.start
 	s.advance(update.start)
+}
+
+// truncate removes the progress from an offset on, and reports whether there was any. It keeps a start offset that an
+// operator has chosen, since this offset can come from a later leader epoch than the rest of the state.
+func (s *state) truncate(end wire.Offset) bool {
+	n := len(s.batches)
+	beyond := n > 0 && s.batches[n-1].Last >= end || s.moved && s.start > end
+	if !beyond {
+		return false
+	}
+	s.start, s.complete, s.moved = min(s.start, end), 0, true
+	s.batches = slices.DeleteFunc(s.batches, func(b wire.ShareStateBatch) bool { return b.First >= end })
+	for i := range s.batches {
+		b := &s.batches[i]
+		if b.Last = min(b.Last, end-1); b.State.Final() {
+			s.complete += int32(b.Last - b.First + 1)
+		}
+	}
+	return true
 }
 
 // advance() moves the start offset, and drops the batches below it.
@@ -257,7 +278,8 @@ func (t *stateTurn) initialize(key wire.ShareKey, s *state, q *wire.InitializeSh
 	return nil
 }
 
-// read() returns the state to a new leader, and fences the leaders before it.
+// read() returns the state to a new leader, and fences the leaders before it. If the new leader lacks records that the
+// previous one has delivered, other records get their offsets. So the progress at these offsets is removed.
 func (t *stateTurn) read(key wire.ShareKey, s *state, q *wire.ReadShareState) (*wire.ShareState, error) {
 	switch {
 	case s == nil:
@@ -265,7 +287,13 @@ func (t *stateTurn) read(key wire.ShareKey, s *state, q *wire.ReadShareState) (*
 	case q.LeaderEpoch < s.leader && t.mutant != AcceptsOldLeader:
 		return nil, errOldLeader(s, q.LeaderEpoch)
 	case q.LeaderEpoch > s.leader && t.mutant != ReadDoesNotFence:
-		t.update(key, s, &state{leader: q.LeaderEpoch, start: s.start, complete: s.complete})
+		i := slices.IndexFunc(q.Ends, func(e wire.EpochEnd) bool { return e.LeaderEpoch >= s.leader })
+		if i >= 0 && s.truncate(q.Ends[i].EndOffset) {
+			s.leader = q.LeaderEpoch
+			t.snapshot(key, s) // an update cannot take progress back
+		} else {
+			t.update(key, s, &state{leader: q.LeaderEpoch, start: s.start, complete: s.complete})
+		}
 	}
 	return &wire.ShareState{
 		StateEpoch: s.epoch, LeaderEpoch: s.leader, StartOffset: s.start, CompleteCount: s.complete, Batches: slices.Clone(s.batches),

@@ -3,6 +3,7 @@ package share
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,6 +118,49 @@ func TestCoordinatorFencesOldEpochs(t *testing.T) {
 	s.want("delete again", &wire.DeleteShareState{ShareKey: testKey, StateEpoch: 4}, wire.None)
 	s.want("write after the deletion", write(5, 4, 10), wire.InvalidRequest)
 	s.verify()
+}
+
+// Leader 5 has written the state, and leader 8 reads it.
+func TestNewLeaderGetsNoProgressForRecordsThatItLacks(t *testing.T) {
+	done := func(first, last wire.Offset) []wire.ShareStateBatch {
+		return []wire.ShareStateBatch{{First: first, Last: last, State: wire.ShareAcknowledged, Deliveries: 1}}
+	}
+	endingAt := func(end wire.Offset) []wire.EpochEnd {
+		return []wire.EpochEnd{{LeaderEpoch: 4, EndOffset: 1}, {LeaderEpoch: 5, EndOffset: end}, {LeaderEpoch: 7, EndOffset: 1000}}
+	}
+	type progress struct {
+		start    wire.Offset
+		complete int32
+		batches  []wire.ShareStateBatch
+	}
+	for name, c := range map[string]struct {
+		written progress
+		ends    []wire.EpochEnd
+		want    progress
+	}{
+		"a complete log":                 {progress{20, 10, done(30, 39)}, endingAt(40), progress{20, 10, done(30, 39)}},
+		"a leader of an older version":   {progress{20, 10, done(30, 39)}, nil, progress{20, 10, done(30, 39)}},
+		"a log that ends in a batch":     {progress{20, 10, done(30, 39)}, endingAt(33), progress{20, 3, done(30, 32)}},
+		"a log that ends below a batch":  {progress{10, 10, done(30, 39)}, endingAt(5), progress{start: 5}},
+		"a log that ends below start":    {progress{start: 20}, endingAt(15), progress{start: 15}},
+		"a start offset of the operator": {progress{start: 10}, endingAt(5), progress{start: 10}},
+	} {
+		for _, updates := range []int{0, 500} { // the state is replayed from a snapshot, or from updates
+			s := newStore(t)
+			s.Configure(CoordinatorConfig{UpdatesPerSnapshot: updates, CheckpointRecords: 100})
+			s.want("initialize", &wire.InitializeShareState{ShareKey: testKey, StartOffset: 10}, wire.None)
+			s.want("write", &wire.WriteShareState{
+				ShareKey: testKey, LeaderEpoch: 5, StartOffset: c.written.start, CompleteCount: c.written.complete, Batches: c.written.batches,
+			}, wire.None)
+			s.states = s.replayed()
+			a := s.ask(&wire.ReadShareState{ShareKey: testKey, LeaderEpoch: 8, Ends: c.ends})
+			if a.StartOffset != c.want.start || a.CompleteCount != c.want.complete || !slices.Equal(a.Batches, c.want.batches) {
+				t.Errorf("state for %s, with %d updates for each snapshot = %+v, want %+v", name, updates, a, c.want)
+			}
+			s.want("late write", &wire.WriteShareState{ShareKey: testKey, LeaderEpoch: 5, StartOffset: 50}, wire.FencedLeaderEpoch)
+			s.verify()
+		}
+	}
 }
 
 func TestStatesOfDeletedTopicsAreDeleted(t *testing.T) {

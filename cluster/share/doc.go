@@ -40,6 +40,7 @@
 //	members get only records below the high watermark, or with read_committed below the last stable offset
 //	with a dead letter topic, a dead letter is archived only after it was copied, or after copying has failed for copyTime
 //	the state of a record in the coordinator only goes forward: to a higher delivery count, or to a later state
+//	if the log loses records, their states are removed, so the group gets the next records with these offsets
 //	the same calls at the same times give the same effects
 //
 // Start with window.go, the interface for the actor of a replica. Then read by subject:

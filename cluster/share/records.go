@@ -15,7 +15,8 @@ import (
 //	          created int64, written int64, batches, tags
 //	update:   version int16 = 0, snapshot epoch int32, leader epoch int32, start offset int64, batches, tags
 //	batches:  compact array of (first int64, last int64, state int8, deliveries int16, tags)
-//	tags:     tagged fields: in snapshots and updates, field 0 is the number of complete records, int32, default -1
+//	tags:     tagged fields: in snapshots and updates, field 0 is the number of complete records, int32, default -1;
+//	          in snapshots, field 63 is Troupe's own: it is empty, and present if a leader has moved the start offset
 //
 // An update has only the batches that have changed. So a replay needs all updates since the last snapshot. Compaction would keep only the
 // last update, so the topic must not be compacted. The coordinator deletes the beginning of the log instead (StateEffects.Begins).
@@ -23,6 +24,9 @@ const (
 	snapshotRecord int16 = 0
 	updateRecord   int16 = 1
 )
+
+// movedTag is far from the tags that Kafka is likely to add.
+const movedTag = 63
 
 // errMalformed is wrapped by all errors about malformed records.
 var errMalformed = errors.New("malformed record of a share group's state")
@@ -77,11 +81,14 @@ func (s *state) encode(kind int16, now int64) []byte {
 		w.Int16(batch.Deliveries)
 		w.NoTags()
 	}
-	if s.complete == -1 {
-		w.NoTags()
-	} else {
-		w.Tags(binary.BigEndian.AppendUint32(nil, uint32(s.complete)))
+	var tags [movedTag + 1][]byte
+	if s.complete != -1 {
+		tags[0] = binary.BigEndian.AppendUint32(nil, uint32(s.complete))
 	}
+	if s.moved {
+		tags[movedTag] = []byte{}
+	}
+	w.Tags(tags[:]...)
 	return w.Written
 }
 
@@ -117,6 +124,7 @@ func decodeValue(kind int16, b []byte) (*state, error) {
 		if tag == 0 && len(value) == 4 {
 			s.complete = int32(binary.BigEndian.Uint32(value))
 		}
+		s.moved = s.moved || tag == movedTag
 	})
 	return s, r.Err
 }
