@@ -22,9 +22,9 @@ func expiredTombstone(t *testing.T) *keyedLog {
 	return k
 }
 
-func (k *keyedLog) has(key string) bool {
+func (k *keyedLog) hasKeyA() bool {
 	for _, r := range k.read() {
-		if r.key == key {
+		if r.key == "a" {
 			return true
 		}
 	}
@@ -35,24 +35,24 @@ func TestCompactionKeepsDeletionsThatFollowersNeed(t *testing.T) {
 	k := expiredTombstone(t)
 	k.KeepDeletions(2)
 	k.clean(1 << 20)
-	if purged := k.KeepDeletions(2); !k.has("a") || purged != 0 {
-		t.Errorf("needed tombstone is in the log = %t, purged offset = %d; want true, 0", k.has("a"), purged)
+	if purged := k.KeepDeletions(2); !k.hasKeyA() || purged != 0 {
+		t.Errorf("needed tombstone is in the log = %t, purged offset = %d; want true, 0", k.hasKeyA(), purged)
 	}
 	if k.tombstonesDue(k.now) {
 		t.Error("log is due for the next compaction at once, want it to wait for the follower")
 	}
 	k.KeepDeletions(3)
 	k.clean(1 << 20)
-	if purged := k.KeepDeletions(3); k.has("a") || purged != 3 {
-		t.Errorf("tombstone that all followers have is in the log = %t, purged offset = %d; want false, 3", k.has("a"), purged)
+	if purged := k.KeepDeletions(3); k.hasKeyA() || purged != 3 {
+		t.Errorf("tombstone that all followers have is in the log = %t, purged offset = %d; want false, 3", k.hasKeyA(), purged)
 	}
 }
 
 func TestCompactionStopsIfFollowerBeginsToNeedDeletions(t *testing.T) {
 	k := expiredTombstone(t)
 	err := k.compact(k.now, 1<<20, func(int64) bool { k.KeepDeletions(1); return true })
-	if purged := k.KeepDeletions(1); !errors.Is(err, errChanged) || !k.has("a") || purged != 0 {
-		t.Errorf("compaction = %v, tombstone is in the log = %t, purged offset = %d; want errChanged, true, 0", err, k.has("a"), purged)
+	if purged := k.KeepDeletions(1); !errors.Is(err, errChanged) || !k.hasKeyA() || purged != 0 {
+		t.Errorf("compaction = %v, tombstone is in the log = %t, purged offset = %d; want errChanged, true, 0", err, k.hasKeyA(), purged)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestWrongCleanedOffsetBringsNoDeletedValueBack(t *testing.T) {
 		k.clean(1 << 20)
 		k.now = k.now.Add(k.Config().DeleteRetention + time.Second)
 	}
-	if k.has("a") || k.CleanedOffset() != wire.Offset(4) {
-		t.Errorf("deleted key is in the log = %t, cleaned offset = %d; want false, 4", k.has("a"), k.CleanedOffset())
+	if k.hasKeyA() || k.CleanedOffset() != wire.Offset(4) {
+		t.Errorf("deleted key is in the log = %t, cleaned offset = %d; want false, 4", k.hasKeyA(), k.CleanedOffset())
 	}
 }

@@ -85,7 +85,8 @@ func (d *Dir) closeBefore(name partitionName) error {
 	return nil
 }
 
-func (d *Dir) openFiles(l *Log) error {
+// ensurePartitionDir makes sure that the directory of a log exists, and belongs to the log's topic.
+func (d *Dir) ensurePartitionDir(l *Log) error {
 	id, err := loadTopicID(d.fsys, l.path)
 	if err != nil {
 		entries, listErr := d.fsys.ReadDir(l.path)
@@ -111,6 +112,13 @@ func (d *Dir) openFiles(l *Log) error {
 	}
 	if id != l.ref.ID {
 		return wire.Errorf(wire.InconsistentTopicID, "the log of %s belongs to topic id %s, not %s", l.ref, id, l.ref.ID)
+	}
+	return nil
+}
+
+func (d *Dir) openFiles(l *Log) error {
+	if err := d.ensurePartitionDir(l); err != nil {
+		return err
 	}
 	name := l.ref.name()
 	d.mu.Lock()
@@ -151,7 +159,7 @@ func (d *Dir) openFiles(l *Log) error {
 	}
 	lowering := p.lowering // may also be from an earlier OpenLog or truncation that failed to write the checkpoints
 	d.mu.Unlock()
-	err = d.saveLowering(lowering)
+	err := d.saveLowering(lowering)
 	if IsFull(err) {
 		return nil // both the checkpoints and new records wait until there is room
 	}

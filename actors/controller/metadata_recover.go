@@ -145,7 +145,7 @@ func (l *offlineLog) replay(state *storage.WALState) error {
 		if err := proto.Unmarshal(e.Data, entry); err != nil {
 			return fmt.Errorf("read entry %d of the metadata log: %w", e.Index, err)
 		}
-		if _, err := c.applyEntry(entry, &metadata.Delta{}); err != nil {
+		if err := c.applyEntry(entry); err != nil {
 			return fmt.Errorf("apply entry %d of the metadata log: %w", e.Index, err)
 		}
 		l.term, l.index = e.Term, e.Index

@@ -157,7 +157,7 @@ func (c *controller) apply(ctx actor.Context, msg *entriesApplied) {
 	c.image, c.imageIndex = msg.image, msg.index
 	for _, m := range msg.messages {
 		for _, e := range m.GetEntries() {
-			if _, err := c.applyEntry(e, nil); err != nil {
+			if err := c.applyEntry(e); err != nil {
 				c.fail(ctx, fmt.Errorf("apply entry %d of the metadata log: %w", e.GetIndex(), err))
 				return
 			}
@@ -195,13 +195,12 @@ func (c *controller) apply(ctx actor.Context, msg *entriesApplied) {
 
 // applyEntry applies one committed entry. It skips the records if the image already has them, which is always so in a
 // running controller: the applier has applied them.
-func (c *controller) applyEntry(e *raftpb.Entry, delta *metadata.Delta) (changed bool, err error) {
+func (c *controller) applyEntry(e *raftpb.Entry) (err error) {
 	switch {
 	case e.GetType() != raftpb.EntryNormal:
 		err = c.applyConfChange(e)
 	case isRecords(e) && e.GetIndex() > c.imageIndex:
-		c.image, *delta, err = applyRecords(c.image, e.GetIndex(), e.GetData())
-		changed = err == nil
+		c.image, _, err = applyRecords(c.image, e.GetIndex(), e.GetData())
 	case len(e.GetData()) == 0 && c.leading && e.GetTerm() == c.term && !c.canDecide:
 		// This is the empty entry with which a leader begins its term. From now on, the controller may decide commands.
 		c.canDecide, c.next, c.proposedUpTo = true, c.image, e.GetIndex()
@@ -210,7 +209,7 @@ func (c *controller) applyEntry(e *raftpb.Entry, delta *metadata.Delta) (changed
 	c.applied = e.GetIndex()
 	c.imageIndex = max(c.imageIndex, c.applied)
 	c.unsnapshotted += len(e.GetData()) + entryOverheadBytes
-	return changed, err
+	return err
 }
 
 // applyConfChange applies a change of the voters or learners.

@@ -79,7 +79,7 @@ func (c *controller) checkOpenedLog() error {
 	entries, err := c.storage.after(c.applied, c.restored)
 	for _, e := range entries {
 		if err == nil {
-			_, err = c.applyEntry(e, &metadata.Delta{})
+			err = c.applyEntry(e)
 		}
 	}
 	if err != nil {

@@ -48,8 +48,8 @@ func skewed(a Answer, by time.Duration) Answer {
 	return a
 }
 
-func ofCluster(a Answer, id string) Answer {
-	a.Hello.ClusterID = id
+func ofOtherCluster(a Answer) Answer {
+	a.Hello.ClusterID = "theirs"
 	return a
 }
 
@@ -77,7 +77,7 @@ func TestOnlyBrokersWithoutQuorumAtRecoveryJoinIt(t *testing.T) {
 		"was down, and returns with a majority":  {runs(1, 70, 100), recovered, []Answer{runs(2, 70, 100)}, JoinRecovery},
 		"returns, and the other clock is ahead":  {runs(1, 70, 100), skewed(recovered, time.Hour), nil, JoinRecovery},
 		"has refused an earlier drill":           {refusing(runs(1, 0, 0), recoveredAt(20)), recovered, nil, JoinRecovery},
-		"only another cluster had a quorum":      {runs(1, 0, 0), recovered, []Answer{ofCluster(runs(2, 10, 100), "theirs")}, JoinRecovery},
+		"only another cluster had a quorum":      {runs(1, 0, 0), recovered, []Answer{ofOtherCluster(runs(2, 10, 100))}, JoinRecovery},
 	} {
 		m := Meeting{Self: c.self, Recovered: c.recovered, Since: second(99), Others: c.others, Voters: []wire.BrokerID{1, 2, 3}}
 		if got := JudgeRecovery(m); got != c.want {
@@ -88,7 +88,7 @@ func TestOnlyBrokersWithoutQuorumAtRecoveryJoinIt(t *testing.T) {
 
 func TestStartingBrokerInheritsEarliestQuorumOfItsSide(t *testing.T) {
 	answers := []Answer{
-		runs(2, 30, 100), skewed(runs(3, 20, 100), time.Hour), runs(4, 0, 0), ofCluster(runs(5, 5, 100), "theirs"), withRecoveryEpoch(runs(6, 5, 100), 1),
+		runs(2, 30, 100), skewed(runs(3, 20, 100), time.Hour), runs(4, 0, 0), ofOtherCluster(runs(5, 5, 100)), withRecoveryEpoch(runs(6, 5, 100), 1),
 	}
 	if got := InheritQuorum(runs(1, 0, 0).Hello, answers); !got.Equal(second(20)) {
 		t.Errorf("inherited time = %v, want %v", got, second(20))
@@ -114,7 +114,7 @@ func TestRecoveryIsRefusedWhileClusterRuns(t *testing.T) {
 		"a recovery that this broker refused": {[]Answer{drill}, ""},
 		"one voter and a learner":             {[]Answer{runs(2, 10, 90), secured("b4:1"), noAnswer("b3:1")}, ""},
 		"one voter at two addresses":          {[]Answer{runs(2, 0, 0), again}, ""},
-		"blank brokers and another cluster":   {[]Answer{blankAnswer("b1:1"), ofCluster(runs(2, 10, 100), "theirs"), ofCluster(runs(3, 10, 100), "theirs")}, ""},
+		"blank brokers and another cluster":   {[]Answer{blankAnswer("b1:1"), ofOtherCluster(runs(2, 10, 100)), ofOtherCluster(runs(3, 10, 100))}, ""},
 	} {
 		err := CheckRecovery(self, []wire.BrokerID{1, 2, 3}, members, c.answers)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
@@ -127,7 +127,7 @@ func TestOriginalIsAnotherProcessWithTheSameDirectory(t *testing.T) {
 	self := runs(1, 0, 0)
 	original := runs(1, 10, 100)
 	original.Address, original.Hello.Incarnation = "original:1", 2
-	others := []Answer{self, runs(2, 10, 100), withRecoveryEpoch(original, 1), ofCluster(original, "theirs"), noAnswer("old:1")}
+	others := []Answer{self, runs(2, 10, 100), withRecoveryEpoch(original, 1), ofOtherCluster(original), noAnswer("old:1")}
 	if got := FindOriginal(self.Hello, others); got != "" {
 		t.Errorf("original of a broker that has moved = %q, want none", got)
 	}

@@ -21,6 +21,13 @@ const maxPendingMembers = 10_000
 // maxNameBytes limits the part of a client id or instance id that becomes part of a member id.
 const maxNameBytes = 256
 
+// memberIDFor returns a new member id that begins with a client id or instance id.
+//
+// Kafka: uses the whole name. Troupe uses at most maxNameBytes of it.
+func (c *Config) memberIDFor(name string) wire.MemberID {
+	return c.NewMemberID(stringWithinBytes(name, maxNameBytes))
+}
+
 // join() handles JoinGroup, the first phase of a rebalance.
 func (g *Group) join(t *turn, q *wire.JoinGroup, call Call) {
 	if err := g.config.checkJoin(q); err != nil {
@@ -138,7 +145,7 @@ func (c *classicGroup) joinNew(t *turn, q *wire.JoinGroup, call Call) {
 	if q.Instance != "" {
 		name = q.Instance
 	}
-	id := c.group.config.NewMemberID(stringWithinBytes(name, maxNameBytes)) // Kafka: uses the whole name; Troupe uses at most maxNameBytes of it
+	id := c.group.config.memberIDFor(name)
 	if q.Instance != "" {
 		if m := c.staticMember(q.Instance); m != nil {
 			c.replaceStatic(t, m, id, q, call)

@@ -192,7 +192,7 @@ func (c *consumerGroup) joinMember(t *turn, q *wire.ConsumerHeartbeat) (*consume
 	}
 	id := q.Member
 	if id == "" {
-		id = c.group.config.NewMemberID(stringWithinBytes(cmp.Or(q.Instance, q.ClientID), maxNameBytes))
+		id = c.group.config.memberIDFor(cmp.Or(q.Instance, q.ClientID))
 	}
 	if holder != nil {
 		return c.replaceStatic(t, holder, id), rebalanceCause{}, nil

@@ -38,7 +38,7 @@ func (c *consumerGroup) joinClassic(t *turn, q *wire.JoinGroup) (*wire.JoinedGro
 	}
 	id := q.Member
 	if id == "" {
-		id = c.group.config.NewMemberID(stringWithinBytes(cmp.Or(q.Instance, q.ClientID), maxNameBytes))
+		id = c.group.config.memberIDFor(cmp.Or(q.Instance, q.ClientID))
 		if q.MustKnowID && q.Instance == "" {
 			return &wire.JoinedGroup{Member: id}, wire.Errorf(wire.MemberIDRequired, "join again with this member id")
 		}

@@ -158,10 +158,6 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.Limits.CheckCompressed = yes()
 	case "message.timestamp.type":
 		c.Limits.LogAppendTime = value == "LogAppendTime"
-	case "message.timestamp.before.max.ms":
-		c.Limits.TimestampBefore = durationOrForever(number())
-	case "message.timestamp.after.max.ms":
-		c.Limits.TimestampAfter = durationOrForever(number())
 	case "cleanup.policy":
 		policies := splitList(value)
 		c.Delete, c.Compact = slices.Contains(policies, policyDelete), slices.Contains(policies, policyCompact)
@@ -172,13 +168,17 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.Limits.Compression = value
 	default:
 		levels.set(key, int(number()))
-		c.setCompactionTime(key, number())
+		c.setTimeLimit(key, number())
 	}
 }
 
-// setCompactionTime changes the field that belongs to a key, if the key is a time limit of compaction.
-func (c *TopicConfig) setCompactionTime(key string, millis int64) {
+// setTimeLimit changes the field that belongs to a key, if the key is a time limit of compaction or of timestamps.
+func (c *TopicConfig) setTimeLimit(key string, millis int64) {
 	switch key {
+	case "message.timestamp.before.max.ms":
+		c.Limits.TimestampBefore = durationOrForever(millis)
+	case "message.timestamp.after.max.ms":
+		c.Limits.TimestampAfter = durationOrForever(millis)
 	case keyMinCompactionLag:
 		c.MinCompactionLag = durationOrMax(millis)
 	case keyMaxCompactionLag:
