@@ -28,7 +28,10 @@ func goneBack(t *testing.T, minISR string) (*cluster, wire.TopicID) {
 	cl.inSync(topic, 1, 2)
 	cl.produceAll(topic, 4, 4)
 	time.Sleep(time.Second) // virtual time, until the follower knows the high watermark
-	cl.killAtOnce(4, 5)
+	cl.kill(5)
+	cl.inSync(topic, 1, 1)
+	cl.kill(4)
+	cl.await("no replica leads", func() bool { state, _ := cl.any().View().Partition(topic, 0); return state.Leader == wire.NoBroker })
 	cl.disks[4] = older
 	return cl, topic
 }

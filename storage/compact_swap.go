@@ -196,7 +196,7 @@ func (l *Log) removeSwapped(base, next wire.Offset) error {
 	}
 	var names []string
 	for _, entry := range entries {
-		suffix := filepath.Ext(entry.Name())
+		suffix := suffixOf(entry.Name())
 		offset, ok := parseOffsetFile(entry.Name(), suffix)
 		if !ok || offset < base || offset >= next {
 			continue

@@ -15,7 +15,7 @@ import (
 // log concludes that something is not in the batches: a later timestamp, or an aborted transaction. So each of these two
 // files has a small file beside it, with its checksum and the part of the segment that it describes:
 //
-//	.timesum, .txnsum   | end of the described part: 8 | CRC-32C of the index file, base offset and end: 4 |
+//	.timeindex.sum, .txnindex.sum   | end of the described part: 8 | CRC-32C of the index file, base offset and end: 4 |
 //
 // The checksum is written after the index file, and is not synced. Older releases do not write it. If it is missing or
 // wrong, the log builds the index again from the batches, when it first relies on the index. Opening a log does not.

@@ -99,7 +99,7 @@ func (k *keeper) cancel(l *Log, removed func(wire.Offset, string) bool) {
 	k.snapshots = slices.DeleteFunc(k.snapshots, func(j snapshotJob) bool { return j.log == l && removed(j.offset, snapshotSuffix) })
 	k.reindexed = slices.DeleteFunc(k.reindexed, func(j indexJob) bool { return j.log == l && removed(j.s.base, indexSuffix) })
 	k.removals = slices.DeleteFunc(k.removals, func(r removal) bool {
-		suffix := filepath.Ext(r.name)
+		suffix := suffixOf(r.name)
 		offset, ok := parseOffsetFile(filepath.Base(r.name), suffix)
 		return r.log == l && ok && removed(offset, suffix)
 	})

@@ -47,7 +47,7 @@ func (l *Log) list() error {
 				l.snapshots = append(l.snapshots, offset)
 			}
 		case hasAnySuffix(name, cacheSuffixes...):
-			if base, ok := parseOffsetFile(name, filepath.Ext(name)); ok {
+			if base, ok := parseOffsetFile(name, suffixOf(name)); ok {
 				orphans[base] = append(orphans[base], name)
 			}
 		}

@@ -21,10 +21,10 @@ const (
 	deletedSuffix  = ".deleted"
 	appendedSuffix = ".appended"
 	abortedSuffix  = ".txnindex"
-	timesSumSuffix = ".timesum" // checksum of the .timeindex file
-	txnSumSuffix   = ".txnsum"  // checksum of the .txnindex file
-	cleanedSuffix  = ".cleaned" // unfinished output of compaction
-	swapSuffix     = ".swap"    // finished output of compaction that is replacing older segments
+	timesSumSuffix = ".timeindex.sum" // checksum of the .timeindex file
+	txnSumSuffix   = ".txnindex.sum"  // checksum of the .txnindex file
+	cleanedSuffix  = ".cleaned"       // unfinished output of compaction
+	swapSuffix     = ".swap"          // finished output of compaction that is replacing older segments
 )
 
 // cacheSuffixes are the suffixes of the files that a segment has besides its .log file. The log can be opened without
@@ -33,6 +33,16 @@ var cacheSuffixes = []string{indexSuffix, timesSuffix, appendedSuffix, abortedSu
 
 // segmentSuffixes are the suffixes of all files that a segment can have.
 var segmentSuffixes = append([]string{logSuffix}, cacheSuffixes...)
+
+// suffixOf returns the suffix of a file name. The suffixes of checksum files have two parts. So released versions, which never
+// remove these files, do not take them for files of a segment.
+func suffixOf(name string) string {
+	rest, isSum := strings.CutSuffix(name, ".sum")
+	if isSum {
+		return filepath.Ext(rest) + ".sum"
+	}
+	return filepath.Ext(name)
+}
 
 // offsetDigits is the number of digits of an offset in a file name.
 const offsetDigits = 20

@@ -73,7 +73,7 @@ func (l *Log) checkRemovalsDone(s *segment) error {
 		return err
 	}
 	for _, entry := range entries {
-		suffix := filepath.Ext(entry.Name())
+		suffix := suffixOf(entry.Name())
 		base, ok := parseOffsetFile(entry.Name(), suffix)
 		if ok && base != s.base && suffix != snapshotSuffix {
 			return wire.Errorf(wire.KafkaStorageError, "the broker has not removed %s yet: try again", filepath.Join(l.path, entry.Name()))

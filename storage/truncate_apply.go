@@ -143,7 +143,7 @@ func (t *truncation) removeFiles() error {
 	}
 	var caches, logs []string
 	for _, entry := range slices.Backward(entries) {
-		suffix := filepath.Ext(entry.Name())
+		suffix := suffixOf(entry.Name())
 		offset, ok := parseOffsetFile(entry.Name(), suffix)
 		switch {
 		case !ok || !t.removes(offset, suffix):

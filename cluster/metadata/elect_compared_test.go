@@ -149,6 +149,17 @@ func TestOperatorEndsWaitForShortReplicas(t *testing.T) {
 	c.expectLeader("after an unclean election", 1, true)
 }
 
+func TestRefusalFromOutsideELRChangesNothingBeforeUpgradeIsFinished(t *testing.T) {
+	c := newTrio(t, "1")
+	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionShortReplicas - 1}})
+	c.fence(true, 2)
+	reply := c.do(RefuseTruncation{2, 1, wire.TopicPartition{Topic: c.id}, c.partition(c.id, 0).LeaderEpoch})
+	if err, _ := reply.(error); wire.Code(err) != wire.UnsupportedVersion {
+		t.Errorf("reply = %v, want UNSUPPORTED_VERSION", reply)
+	}
+	c.expectLeader("after the refusal", 1, false)
+}
+
 func TestFollowerWithCommittedRecordsReplacesShortLeader(t *testing.T) {
 	shortLeader := func(minISR string) (trio, RefuseTruncation) {
 		c := newTrio(t, minISR)

@@ -31,13 +31,16 @@ func (c RefuseTruncation) Decide(img *Image, env Env) Decision {
 	short := img.broker(p.leaderID())
 	follower, leader := p.member(b.ID), p.member(short.ID)
 	var records []Record
-	if (p.isr|p.elr)&follower != 0 {
+	switch {
+	case (p.isr|p.elr)&follower != 0:
 		// The other replicas may match the leader's log, so they must not be elected before the follower is in sync.
 		p.isr, p.elr = 0, follower
 		records = append(records, &ReplicaConditions{
 			Broker: short.ID, Epoch: short.Epoch, Condition: ReplicaRefilling, Replicas: []PartitionRef{p.ref()},
 		})
-	} else {
+	case img.metadataVersion() < versionShortReplicas:
+		return refused(wire.Errorf(wire.UnsupportedVersion, "the logs of %s-%d can be compared only after troupe cluster finish-upgrade", t.name, p.number))
+	default:
 		p.isr, p.elr, p.lastKnownELR = 0, 0, follower|leader
 	}
 	r := img.rulesOf(t, env.sentBy(b.ID), img.availability)

@@ -49,7 +49,7 @@ var fileKinds = slices.Concat(
 	),
 	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
 	singleFiles("prices-0/", "compaction-checkpoint"),
-	segmentFiles(".log", ".index", ".timeindex", ".appended", ".txnindex", ".timesum", ".txnsum", ".snapshot"),
+	segmentFiles(".log", ".index", ".timeindex", ".appended", ".txnindex", ".timeindex.sum", ".txnindex.sum", ".snapshot"),
 )
 
 func singleFiles(dir string, names ...string) (kinds []fileKind) {
