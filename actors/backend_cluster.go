@@ -228,7 +228,11 @@ func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 
 // warnings returns what an operator should know about this broker, although the broker works.
 func (b *Broker) warnings() []string {
-	return slices.Concat(b.MetadataWarnings(), b.cfg.Warnings())
+	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings())
+	if loss := b.lossWarning.Load(); loss != nil {
+		warnings = append(warnings, *loss)
+	}
+	return warnings
 }
 
 // MetadataWarnings returns whether this broker's metadata log lacks entries or votes, or did so recently, in sentences.

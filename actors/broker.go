@@ -51,7 +51,8 @@ type Broker struct {
 	gossipKeys   *controller.KeyRotation
 
 	quorum           atomic.Pointer[wire.Quorum]
-	uncleanElections atomic.Int64 // in the cluster, since this process has started
+	uncleanElections atomic.Int64           // in the cluster, since this process has started
+	lossWarning      atomic.Pointer[string] // see replica.HostConfig
 	// Broker.reports has the last report of each broker. This broker receives reports only while it is the controller.
 	reports atomic.Pointer[map[wire.BrokerID]controller.Report]
 
@@ -231,7 +232,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 		uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Metrics: metrics.replica,
-			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered,
+			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning,
 			Coordinated: map[string]func(*replica.Partition){
 				wire.OffsetsTopic: b.groups.Shards().Watch, wire.TransactionsTopic: b.transactions.Shards().Watch,
 				wire.ShareStateTopic: b.shares.Shards().Watch,

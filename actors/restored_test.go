@@ -98,7 +98,9 @@ func TestOnlyReplicaServesWhatItHasAndLogsError(t *testing.T) {
 		if got := cl.leader(topic, 0).fetchAll(topic); got.Err != nil || got.HighWatermark != 8 {
 			t.Errorf("fetch of the halved log = %+v, want the first 8 records", got)
 		}
-		cl.awaitHealth("the cluster is healthy", func(h wire.ClusterHealth) bool { return h.Healthy })
+		cl.awaitHealth("the cluster is healthy, and warns of the loss", func(h wire.ClusterHealth) bool {
+			return h.Healthy && strings.Contains(strings.Join(h.Warnings, "\n"), "the only replica of orders/0 may lack records")
+		})
 	})
 	if logged.count(`level=ERROR msg="only replica may lack records`) == 0 {
 		t.Errorf("log = %s\nwant an error about the only replica", logged.text.String())

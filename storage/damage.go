@@ -38,8 +38,13 @@ func (l *Log) corruption(s *segment, position int64, offset wire.Offset, reason 
 			l.dir.track(l)
 		}
 		l.dir.metrics.CorruptBatches.Inc()
-		l.dir.log.Error("log is corrupt; its bytes are kept", "topic", l.ref.Topic, "partition", l.ref.Partition,
+		logger := l.dir.log.With("topic", l.ref.Topic, "partition", l.ref.Partition,
 			"file", err.Path, "position", position, "offset", offset, "err", err.Reason)
+		if slices.Contains([]error{errNoSegments, errStartMissing, errEndMissing}, reason) {
+			logger.Error("log lacks records that were durable")
+		} else {
+			logger.Error("log is corrupt; its bytes are kept")
+		}
 	}
 	return err
 }

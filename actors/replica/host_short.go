@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -57,6 +59,9 @@ func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartit
 	if state, _ := image.Partition(tp.Topic, tp.Partition); len(state.Replicas) == 1 {
 		logger.Error("only replica may lack records that it had confirmed: its files are missing, damaged or older; " +
 			"it serves what it has, and may use offsets again")
+		warning := fmt.Sprintf("the only replica of %s/%d may lack records that it had confirmed, and serves what it has: "+
+			"the broker's log names all such replicas; this warning ends when the broker restarts", topic, tp.Partition)
+		h.LossWarning.CompareAndSwap(nil, &warning)
 		return
 	}
 	logger.Warn("replica may lack records that it had confirmed: its files are missing, damaged or older; " +

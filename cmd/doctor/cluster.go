@@ -102,9 +102,21 @@ func checkBroker(b *Broker, remote bool) (findings []Finding) {
 		findings = append(findings, Finding{Subject: name, Problem: trouble, Mend: "troupe cluster health"})
 	}
 	for _, warning := range b.Warnings {
-		findings = append(findings, Finding{Subject: name, Problem: warning, Mend: "troupe cluster secure --dry-run", Advice: true})
+		findings = append(findings, findingOfWarning(name, warning))
 	}
 	return findings
+}
+
+// findingOfWarning returns the finding for a broker's warning. Brokers send only the sentence, so its words show the kind.
+func findingOfWarning(broker, warning string) Finding {
+	f := Finding{Subject: broker, Problem: warning, Mend: "troupe cluster secure --dry-run", Advice: true}
+	switch {
+	case strings.Contains(warning, "troupe cluster recover --new-cluster"): // two clusters or brokers have the same id
+		f.Mend, f.Advice = "troupe cluster recover --help", false
+	case strings.Contains(warning, "confirmed"), strings.HasPrefix(warning, wire.ShortMetadataPrefix): // a disk has lost records or metadata
+		f.Mend = "troupe cluster events"
+	}
+	return f
 }
 
 // addressProblem returns why clients cannot use the address that a broker advertises, or "".

@@ -89,8 +89,9 @@ func CheckMachine(m *Machine) (findings []Finding) {
 		}
 		findings = append(findings, Finding{
 			Subject: stray.Path,
-			Problem: "the broker has set this log of " + size + " aside, and never deletes it: it may be the last copy of its records",
-			Mend:    "rm -r " + explain.ShellWord(stray.Path), Advice: true,
+			Problem: "the broker has set this log of " + size + " aside, and never deletes it: it may be the last copy of its records, " +
+				"so remove it only if you do not need them",
+			Mend: "rm -r " + explain.ShellWord(stray.Path), Advice: true,
 		})
 	}
 	return findings
