@@ -87,8 +87,7 @@ type WALDamage struct {
 }
 
 func (d *WALDamage) Error() string {
-	return fmt.Sprintf("metadata log: %s is damaged at byte %d: %s; no file was changed; "+
-		"keep the damaged directory; if most voters still run, start the broker with an empty directory and --join; otherwise see 'troupe cluster recover'", d.File, d.Position, d.Reason)
+	return fmt.Sprintf("metadata log: %s is damaged at byte %d: %s; no file was changed", d.File, d.Position, d.Reason)
 }
 
 type walSegment struct {

@@ -72,7 +72,7 @@ func (w *WAL) read() (found walFound, err error) {
 		}
 	}
 	if len(r.segments) == 0 && (snapshots || len(found.sequences) > 0 && found.sequences[0] > 1) {
-		return found, &WALDamage{File: w.segmentFile(1), Reason: "the segments are missing"}
+		return found, &WALDamage{File: w.dir, Reason: "the segments (*.wal) are missing or empty"}
 	}
 	found.state, err = w.chooseState(r)
 	found.state.TornBytes = torn

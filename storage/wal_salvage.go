@@ -1,11 +1,16 @@
 package storage
 
-import "cmp"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
 
 // SalvageWAL reads what is left of a WAL that OpenWAL refuses because of damage. It returns a state: a readable snapshot
 // and the entries after it, up to the next damage. If the WAL has several such states, SalvageWAL returns the one whose
 // last entry is the newest. SalvageWAL never joins entries from before and after the damage, because the damaged frame
-// may have replaced earlier entries. SalvageWAL writes nothing.
+// may have replaced earlier entries. If no segment lists a readable snapshot, the state is the newest readable snapshot
+// file, without entries and hard state. SalvageWAL writes nothing.
 func SalvageWAL(fsys FS, dir string) (WALState, error) {
 	w := &WAL{fsys: fsys, dir: dir}
 	sequences, _, err := w.list()
@@ -22,9 +27,28 @@ func SalvageWAL(fsys FS, dir string) (WALState, error) {
 		}
 	}
 	if !found {
-		return WALState{}, &WALDamage{File: dir, Reason: "no snapshot can be read"}
+		return w.salvageSnapshot()
 	}
 	return best, nil
+}
+
+// salvageSnapshot returns the newest readable snapshot file. It need not be listed in a segment, because a snapshot covers
+// only committed entries.
+func (w *WAL) salvageSnapshot() (WALState, error) {
+	entries, err := w.fsys.ReadDir(w.dir)
+	if err != nil {
+		return WALState{}, err
+	}
+	for _, e := range slices.Backward(entries) {
+		var id walSnapshotID
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d", &id.index, &id.term); err != nil || id.file() != e.Name() {
+			continue
+		}
+		if s, err := w.readSnapshot(id); err == nil {
+			return WALState{Snapshot: s}, nil
+		}
+	}
+	return WALState{}, &WALDamage{File: w.dir, Reason: "no snapshot can be read"}
 }
 
 func (w *WAL) salvageFrom(sequences []uint64) (state WALState, ok bool) {

@@ -289,7 +289,7 @@ func TestOpenWALRejectsMissingSegment(t *testing.T) {
 	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1}))
 	must(t, w.Close())
 	must(t, disk.Remove(filepath.Join(walDir, "00000000000000000002.wal")))
-	expectDamage(t, disk, "00000000000000000001.wal") // if all segments are missing, the error names segment 1
+	expectDamage(t, disk, filepath.Base(walDir)) // if all segments are missing, the error names the directory
 }
 
 func TestOpenWALTruncatesZerosAfterLastFrame(t *testing.T) {

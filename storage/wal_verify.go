@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"path/filepath"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -33,6 +34,9 @@ func (w *WAL) verify() (damages []Damage, err error) {
 		return nil
 	}
 	found, err := w.read()
+	if lost := w.lostSegment(&found); lost != nil {
+		err = lost
+	}
 	if err != nil {
 		err = report(err) // not in the return statement, because report() may change damages
 		return damages, err
@@ -55,4 +59,25 @@ func (w *WAL) verify() (damages []Damage, err error) {
 		damages = append(damages, Damage{File: last, Position: found.size, Offset: wire.NoOffset, What: "a frame is invalid", Tail: true})
 	}
 	return damages, nil
+}
+
+// lostSegment returns a *WALDamage if the newest segment is missing or empty, as far as the snapshots show it: a snapshot is newer
+// than those that the segments list, and a listed one is gone. The WAL removes a snapshot only after a new segment has
+// replaced the list.
+func (w *WAL) lostSegment(found *walFound) error {
+	listed, segments := found.replay.snapshots, found.replay.segments
+	if len(listed) == 0 {
+		return nil
+	}
+	if _, err := w.fsys.Stat(filepath.Join(w.dir, listed[0].file())); !isMissing(err) {
+		return nil
+	}
+	next := w.segmentFile(segments[len(segments)-1].sequence + 1)
+	if info, err := w.fsys.Stat(next); err == nil && info.Size() > 0 {
+		return nil
+	}
+	if newest, _ := w.salvageSnapshot(); newest.Snapshot.Index <= listed[len(listed)-1].index {
+		return nil
+	}
+	return &WALDamage{File: next, Reason: "the segment is missing or empty: no segment lists the newest snapshot"}
 }

@@ -1,6 +1,7 @@
 package storage_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
@@ -65,5 +66,23 @@ func TestVerifyWALMarksUnfinishedAppendAsTail(t *testing.T) {
 	found, err := storage.VerifyWAL(fsys, walDir)
 	if err != nil || len(found) != 1 || !found[0].Tail || found[0].File != last {
 		t.Errorf("VerifyWAL found %v, %v; want one invalid frame in %s with Tail set", found, err, last)
+	}
+}
+
+func TestVerifyWALNamesMissingNewestSegment(t *testing.T) {
+	fsys := newWALDisk(t)
+	w, _, err := storage.OpenWAL(fsys, walDir, storage.DefaultWALConfig())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := uint64(1); i <= 3; i++ { // the third snapshot removes the first one, which the segment before it lists
+		err = errors.Join(err, w.Append(nil, []storage.WALEntry{{Index: i, Term: 1}}), w.SaveSnapshot(storage.WALSnapshot{Index: i, Term: 1}))
+	}
+	newest := filepath.Join(walDir, "00000000000000000004.wal")
+	if err := errors.Join(err, w.Close(), fsys.Remove(newest)); err != nil {
+		t.Fatal(err)
+	}
+	if found, err := storage.VerifyWAL(fsys, walDir); err != nil || len(found) != 1 || found[0].File != newest {
+		t.Errorf("VerifyWAL found %v, %v; want only that %s is missing", found, err, newest)
 	}
 }

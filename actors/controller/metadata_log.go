@@ -81,7 +81,8 @@ func (l *metadataLog) onStarted(ctx actor.Context) {
 }
 
 var errBlankLog = errors.New("if another directory contains " + metadataLogDir + ", that directory must be the first --data; " +
-	"if the metadata log is lost, start the broker with an empty directory and --join")
+	"if the metadata log is lost, start the broker with an empty directory and --join; " +
+	"if there is no other broker, restore " + metadataLogDir + " from a backup, or see 'troupe cluster recover'")
 
 // initialize() writes the first content of a blank log, if this broker founds or joins a cluster. If the broker belongs
 // to a cluster already, a blank log means that entries and votes are lost. In that case, initialize() returns an error.

@@ -36,6 +36,7 @@ type MetadataSurvey struct {
 	Members       []wire.Member // registered addresses of the cluster ports
 	Topics        int
 	Partitions    int
+	Blank         bool // only the empty snapshot from before the cluster's first change can be read
 }
 
 // SurveyMetadata reads the metadata log in a log directory. The caller must have locked the directory.
@@ -114,6 +115,7 @@ type offlineLog struct {
 	term, index uint64            // term and index of the last entry
 	latest      uint64            // highest raft term that the broker has seen
 	committed   uint64            // last commit index on disk
+	blank       bool              // the image has only what foundAgain has added
 }
 
 // openOffline opens the metadata log in a log directory and replays its entries.
@@ -129,10 +131,13 @@ func openOffline(fsys storage.FS, dir *storage.Dir) (*offlineLog, error) {
 	return log, nil
 }
 
+// ErrEmptyLog is the error for a metadata log without a snapshot.
+var ErrEmptyLog = errors.New("the metadata log is empty: its files were removed, or this broker was never a voter or learner")
+
 // replay() computes the image from the snapshot and all entries, as a controller would if all entries were committed.
 func (l *offlineLog) replay(state *storage.WALState) error {
 	if state.Snapshot.Index == 0 {
-		return errors.New("the metadata log is empty, because this broker was never a voter or learner: use the directory of another broker")
+		return ErrEmptyLog
 	}
 	logger := slog.New(slog.DiscardHandler)
 	c := newController(controllerConfig{raftID: l.identity.RaftID, logger: logger}).(*controller)

@@ -7,6 +7,7 @@ import (
 	raftpb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -17,7 +18,9 @@ func SurveySalvage(fsys storage.FS, dir *storage.Dir, path string) (MetadataSurv
 	if err != nil {
 		return MetadataSurvey{}, err
 	}
-	return log.survey(), nil
+	survey := log.survey()
+	survey.Blank = log.blank
+	return survey, nil
 }
 
 // RecoverSalvage makes a broker the only voter of its cluster, like RecoverMetadata, but with the readable part of a
@@ -53,5 +56,20 @@ func salvage(fsys storage.FS, dir *storage.Dir, path string) (*offlineLog, error
 		return nil, err
 	}
 	log := &offlineLog{identity: dir.Identity()}
-	return log, log.replay(&state)
+	if err := log.replay(&state); err != nil || log.image.ClusterID() != "" {
+		return log, err
+	}
+	return log, log.foundAgain()
+}
+
+// foundAgain gives an empty image the cluster id of the log directory. The founder's log begins with such an image, and
+// has no other snapshot until it has grown.
+func (l *offlineLog) foundAgain() (err error) {
+	decision := metadata.FoundCluster{ClusterID: l.identity.ClusterID}.Decide(l.image, metadata.Env{})
+	if refusal, refused := decision.Reply.(error); refused && refusal != nil {
+		return refusal
+	}
+	l.index, l.blank = l.index+1, true
+	l.image, _, err = l.image.Apply(l.index, decision.Records)
+	return err
 }

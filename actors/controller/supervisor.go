@@ -202,7 +202,13 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 		s.respawn(ctx, fullDiskPause)
 		return
 	}
-	if s.Sys.Peers != nil && !s.Alone && errors.As(s.last, new(*storage.WALDamage)) {
+	if errors.As(s.last, new(*storage.WALDamage)) {
+		if s.Sys.Peers == nil || s.Alone {
+			s.Sys.Fail(fmt.Errorf("%w: %w; if the cluster has other brokers, start this one with --join; otherwise restore %s, "+
+				"or run 'troupe cluster recover --data %s' to continue with what can be read",
+				errControllerGivenUp, s.last, metadataLogDir, s.Dirs[0].Path()))
+			return
+		}
 		s.Sys.Logger.Error("metadata log is damaged; it is replaced once another broker is the controller", "err", s.last)
 		s.findOtherController(ctx, 0)
 		return

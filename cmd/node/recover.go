@@ -131,19 +131,40 @@ func (r *Recovery) survey() error {
 	case errors.As(err, new(*storage.WALDamage)):
 		r.salvaged = inUse
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%s has no metadata ("+metadataLogDir+"): give the --data directories in the same order as for the command \"troupe broker\"", r.dirs[0].Path())
+		return fmt.Errorf("%s has no metadata ("+metadataLogDir+"): give the --data directories in the same order as for the command \"troupe broker\"; "+
+			"if the metadata is lost, "+noMetadataRemedy, r.dirs[0].Path())
+	case errors.Is(err, controller.ErrEmptyLog):
+		return fmt.Errorf("no metadata can be read in %s: %w; "+noMetadataRemedy, r.dirs[0].Path(), err)
 	default:
 		return fmt.Errorf("read the metadata in %s: %w", r.dirs[0].Path(), err)
 	}
 	r.Damage = err
 	r.Found, err = controller.SurveySalvage(r.opts.FS, r.dirs[0], r.salvaged)
-	if err == nil && r.Found.ClusterID == "" {
-		err = r.Damage
+	if err == nil && r.Found.Blank && r.knowsOtherBrokers() { // the others would give up their metadata for an empty cluster
+		err = cmp.Or(r.Damage, controller.ErrEmptyLog)
 	}
 	if err != nil {
-		return fmt.Errorf("no metadata can be read in %s: %w", r.dirs[0].Path(), err)
+		return fmt.Errorf("no metadata can be read in %s: %w; "+noMetadataRemedy, r.dirs[0].Path(), err)
 	}
 	return nil
+}
+
+const noMetadataRemedy = "use the directory of another broker, or restore " + metadataLogDir + " from a backup; " +
+	"without either, keep this directory, which has the records, and start a new cluster in an empty one: " +
+	`OPERATING.md says under "Directories end in -stray" how to bring the records back`
+
+// knowsOtherBrokers returns whether the directory has addresses of other brokers, or may have had some.
+func (r *Recovery) knowsOtherBrokers() bool {
+	var peers savedPeers
+	if err := readJSON(r.opts.FS, filepath.Join(r.dirs[0].Path(), peersFile), &peers); err != nil {
+		return true
+	}
+	for _, b := range peers.Brokers {
+		if b.ID != r.Found.Broker {
+			return true
+		}
+	}
+	return false
 }
 
 // loadRecovery returns the unfinished recovery of a directory, or the zero value.

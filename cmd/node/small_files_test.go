@@ -80,3 +80,51 @@ func TestOnlyBrokerWithHalvedMetadataLogStartsAfterTheRecoveryThatItNames(t *tes
 	}
 	startBroker(t, disk)
 }
+
+func TestOnlyBrokerWithoutSegmentsOfMetadataLogRecoversFromSnapshot(t *testing.T) {
+	t.Parallel()
+	disk := founded(t, "/a")
+	cluster := identityIn(t, disk, "/a").ClusterID
+	for _, snapshot := range []string{"the founder's empty snapshot", "the snapshot of a recovery"} {
+		if err := disk.Remove("/a/__cluster_metadata/00000000000000000002.wal"); err != nil {
+			t.Fatal(err)
+		}
+		_, err := node.Start(t.Context(), localConfig("/a"), options(t, disk))
+		if want := "troupe cluster recover --data /a"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Fatalf("error of the start with only %s = %v, want one with %q", snapshot, err, want)
+		}
+		recoverDisk(t, disk)
+		n := startBroker(t, disk)
+		if got := n.Broker().View().ClusterID(); got != cluster {
+			t.Errorf("cluster id after a recovery from %s = %q, want %q", snapshot, got, cluster)
+		}
+		stopBroker(t, n)
+	}
+}
+
+func TestRecoveryWithoutMetadataNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	const log = "/a/__cluster_metadata"
+	for name, lose := range map[string]func(*crashfs.FS) error{
+		"no directory":       func(d *crashfs.FS) error { return d.RemoveAll(log) },
+		"an empty directory": func(d *crashfs.FS) error { return errors.Join(d.RemoveAll(log), d.MkdirAll(log, 0o700)) },
+		"no snapshot":        func(d *crashfs.FS) error { return d.Remove(log + "/00000000000000000001-0000000000000001.snapshot") },
+		"an empty snapshot, and other brokers": func(d *crashfs.FS) error {
+			f, err := d.OpenFile("/a/peers.json", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteAt([]byte(`{"brokers": [{"broker_id": 2}]}`), 0)
+			return errors.Join(err, f.Close(), d.Remove(log+"/00000000000000000002.wal"))
+		},
+	} {
+		disk := founded(t, "/a")
+		if err := lose(disk); err != nil {
+			t.Fatal(err)
+		}
+		_, err := node.PrepareRecovery([]string{"/a"}, options(t, disk))
+		if err == nil || !strings.Contains(err.Error(), "from a backup") || strings.Contains(err.Error(), "cluster recover") {
+			t.Errorf("%s: error = %v, want one that names a backup, and not the command that has failed", name, err)
+		}
+	}
+}
