@@ -34,8 +34,9 @@ const maxDamage = 10_000
 
 // Verify checks a single file, all files of a partition's directory, or a whole log directory. It verifies the
 // checksums of all batches, and compares the entries of the indexes with the batches. It also checks the order of
-// batches and segments, their leader epochs, the snapshots and the checkpoints. Verify writes nothing, and may run while a
-// broker uses the directory. It returns an error if a file cannot be read at all.
+// batches and segments, their leader epochs, the snapshots and the checkpoints, and whether a partition's directory or its
+// oldest segments are missing. Verify writes nothing, and may run while a broker uses the directory. It returns an error if
+// a file cannot be read at all.
 func Verify(fsys FS, path string) ([]Damage, error) {
 	v := verifier{fsys: fsys}
 	var names []string
@@ -61,6 +62,7 @@ func Verify(fsys FS, path string) ([]Damage, error) {
 			break
 		}
 	}
+	v.missingFiles(path)
 	return v.found, nil
 }
 

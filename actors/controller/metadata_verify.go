@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -41,6 +43,19 @@ func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
 		found = append(found, storage.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)})
 	}
 	return found, nil
+}
+
+// MissingMetadata reports a log directory that has no metadata log, although its broker remembers one there.
+func MissingMetadata(fsys storage.FS, dir string) []storage.Damage {
+	identity, err := storage.ReadIdentity(fsys, dir)
+	if err != nil || identity.RaftID == 0 || loadPositions(fsys, dir, identity).of(identity.BrokerID).RaftID != identity.RaftID {
+		return nil
+	}
+	path := filepath.Join(dir, metadataLogDir)
+	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return []storage.Damage{{File: path, Offset: wire.NoOffset, What: "the metadata log is missing, according to " + ownWitness}}
 }
 
 // checkComplete returns a *storage.WALDamage if the log does not reach as far as its broker remembers.

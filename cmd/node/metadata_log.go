@@ -13,3 +13,8 @@ var ErrOutdatedMetadata = controller.ErrOutdatedMetadata
 func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
 	return controller.VerifyMetadata(fsys, path)
 }
+
+// MissingMetadata reports a log directory that has no metadata log, although its broker remembers one there.
+func MissingMetadata(fsys storage.FS, dir string) []storage.Damage {
+	return controller.MissingMetadata(fsys, dir)
+}

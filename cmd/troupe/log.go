@@ -317,8 +317,11 @@ func verifyPath(path, metadata string) (damages []storage.Damage, err error) {
 	if absolute, _ := filepath.Abs(path); absolute != metadata {
 		damages, err = storage.Verify(storage.OSFS{}, path)
 	}
-	if err != nil || metadata == "" {
+	if err != nil {
 		return damages, err
+	}
+	if metadata == "" {
+		return append(damages, node.MissingMetadata(storage.OSFS{}, path)...), nil
 	}
 	more, err := node.VerifyMetadata(storage.OSFS{}, metadata)
 	return append(damages, more...), err

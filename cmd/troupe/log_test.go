@@ -157,3 +157,20 @@ func TestLogVerifyChecksTheMetadataLog(t *testing.T) {
 		}
 	}
 }
+
+func TestLogVerifyReportsMissingMetadata(t *testing.T) {
+	dir, _ := writtenLog(t)
+	log := filepath.Join(dir, metadataDir)
+	for _, c := range [][2]string{
+		{filepath.Join(log, "00000000000000000002.wal"), "the segments (*.wal) are missing"},
+		{log, "the metadata log is missing"},
+	} {
+		if err := os.RemoveAll(c[0]); err != nil {
+			t.Fatal(err)
+		}
+		want := log + ": position 0: " + c[1]
+		if got := inProcess(t, "", "log", "verify", dir); got.code != exitFailed || !strings.Contains(got.out, want) {
+			t.Errorf("without %s: exit code = %d, stdout = %q, want a failure with %q", c[0], got.code, got.out, want)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package storage
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// missingFiles reports partitions whose directory or oldest segments are missing, with the evidence that recovery uses: see
+// recover_short.go. path is a log directory or the directory of a partition.
+//
+// A running broker changes files and checkpoints while they are read. So a finding counts only if two passes agree on it.
+func (v *verifier) missingFiles(path string) {
+	first := v.findMissing(path)
+	if len(first) == 0 {
+		return
+	}
+	second := make(map[Damage]bool)
+	for _, d := range v.findMissing(path) {
+		second[d] = true
+	}
+	for _, d := range first {
+		if second[d] {
+			v.report(d)
+		}
+	}
+}
+
+// findMissing lists the files before it reads the checkpoints, because a broker writes the checkpoints before it removes files.
+func (v *verifier) findMissing(path string) (found []Damage) {
+	root, dirs := path, make(map[string]bool)
+	entries, err := v.fsys.ReadDir(path)
+	if err != nil {
+		return nil // a single file
+	}
+	_, err = v.fsys.Stat(filepath.Join(path, topicFile))
+	single := err == nil
+	if single {
+		root, dirs[filepath.Base(path)] = filepath.Join(path, ".."), true
+	} else {
+		for _, entry := range entries {
+			dirs[entry.Name()] = true
+		}
+	}
+	bases, renamed := make(map[partitionName]wire.Offset), make(map[string]bool)
+	for dir := range dirs {
+		if name, err := parsePartitionName(dir); err == nil {
+			bases[name] = v.firstBase(filepath.Join(root, dir))
+		} else if dot := strings.LastIndexByte(dir, '.'); dot >= 0 {
+			renamed[dir[:dot]] = true // deleted or set aside
+		}
+	}
+	starts, points := v.checkpoint(root, logStartFile), v.checkpoint(root, recoveryPointFile)
+	for name, base := range bases {
+		if d, short := v.missingStart(filepath.Join(root, name.String()), base, starts[name], points[name]); short {
+			found = append(found, d)
+		}
+	}
+	if single {
+		return found
+	}
+	maps.DeleteFunc(points, func(name partitionName, point wire.Offset) bool {
+		return point == 0 || dirs[name.String()] || wasRenamed(name.String(), renamed)
+	})
+	for name, point := range points {
+		found = append(found, Damage{File: filepath.Join(root, name.String()), Offset: wire.NoOffset, What: fmt.Sprintf(
+			"the partition's directory is missing, but %s has records up to offset %d", recoveryPointFile, point)})
+	}
+	slices.SortFunc(found, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
+	return found
+}
+
+// wasRenamed returns whether renamed has the name of a partition's directory, as renameAway shortens it.
+func wasRenamed(dir string, renamed map[string]bool) bool {
+	const uniqueBytes = 1 + 32
+	return slices.ContainsFunc([]string{deletedDirMark, strayDirMark}, func(mark string) bool {
+		return renamed[dir[:min(len(dir), maxNameBytes-uniqueBytes-len(mark))]]
+	})
+}
+
+// firstBase returns the base offset of a partition's oldest segment, or wire.NoOffset if there is no segment. It returns
+// 0, which raises no alarm, if the directory is gone or the log is being reset.
+func (v *verifier) firstBase(dir string) wire.Offset {
+	entries, err := v.fsys.ReadDir(dir)
+	if err != nil {
+		return 0
+	}
+	base := wire.NoOffset
+	for _, entry := range entries {
+		switch name := entry.Name(); {
+		case strings.HasSuffix(name, logSuffix+tmpSuffix):
+			return 0
+		case kindOf(name) == segmentFile && (base == wire.NoOffset || baseOf(name) < base):
+			base = baseOf(name)
+		}
+	}
+	return base
+}
+
+// missingStart compares the base offset of a partition's oldest segment with its log start and its recovery point.
+func (v *verifier) missingStart(dir string, base, start, point wire.Offset) (d Damage, short bool) {
+	if base == wire.NoOffset {
+		return Damage{File: dir, Offset: start, What: errNoSegments.Error()}, point > 0
+	}
+	if base <= start {
+		return Damage{}, false
+	}
+	epochs, _, err := readEpochs(v.fsys, dir)
+	if len(epochs) > 0 {
+		start = max(start, epochs[0].StartOffset)
+	} else if _, gone := v.fsys.Stat(dir); point == 0 || err != nil && gone != nil {
+		return Damage{}, false
+	}
+	return Damage{File: dir, Offset: start, What: fmt.Sprintf("%v, from this offset up to %d", errStartMissing, base)}, start < base
+}
+
+// checkpoint returns the content of a checkpoint file, or nil if it cannot be read.
+func (v *verifier) checkpoint(dir, name string) offsetCheckpoint {
+	content, err := readFile(v.fsys, filepath.Join(dir, name), maxCheckpointBytes)
+	if err != nil {
+		return nil
+	}
+	c, _ := parseOffsetCheckpoint(content) // Verify reports a malformed file
+	return c
+}
