@@ -133,13 +133,15 @@ func (n *Node) checkCopy(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// copyError ends the start of a broker whose directories are a copy.
+// copyError ends the start of a broker whose directory id a running process has. Either of the two may be the copy.
 type copyError struct {
-	dir, original string // first directory of the copy, and address of the original
+	dir, other string // first directory of this broker, and address of the running process
 }
 
 func (e *copyError) Error() string {
-	return fmt.Sprintf("%s is a copy of the broker that runs at %s: if that broker moves here, stop it first; "+copyRemedy, e.dir, e.original)
+	return fmt.Sprintf("%s has the same directory id as the broker that runs at %s, so one of the two is a copy: "+
+		"if this directory is the original, or the broker moves here, stop the other process first; "+
+		"only if this directory is the copy, "+copyRemedy, e.dir, e.other)
 }
 
 // checkConflict begins to watch another process if its Hello suggests a conflict, or names a refused recovery. The Hello

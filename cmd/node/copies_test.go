@@ -176,6 +176,9 @@ func TestRunningClusterRefusesRecoveredCopyAlsoAfterRestarts(t *testing.T) {
 	expectAlarms(t, o.nodes[1], 0)
 }
 
+// oneIsACopy is in the refusal of the process that starts second, which may be the original.
+const oneIsACopy = ", so one of the two is a copy: if this directory is the original, or the broker moves here, stop the other process"
+
 func TestCopyOfRunningBrokerDoesNotStart(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
@@ -191,7 +194,7 @@ func TestCopyOfRunningBrokerDoesNotStart(t *testing.T) {
 		if err == nil {
 			stopBroker(t, n)
 		}
-		if want := "is a copy of the broker that runs at " + o.addresses[i]; err == nil || !strings.Contains(err.Error(), want) {
+		if want := "runs at " + o.addresses[i] + oneIsACopy; err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("start of a copy of broker %d = %v, want an error with %q", i+1, err, want)
 		}
 	}
@@ -222,7 +225,7 @@ func TestCopyStopsWhenItReachesOriginalLate(t *testing.T) {
 	if err == nil {
 		stopBroker(t, n)
 	}
-	if want := "is a copy of the broker that runs at " + o.addresses[0]; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "runs at " + o.addresses[0] + oneIsACopy; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("start of the copy = %v, want an error with %q", err, want)
 	}
 	for _, n := range o.nodes {
