@@ -78,6 +78,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	}
 	delta := b.host.Follow(ctx, image, msg.Delta)
 	before := b.sys.Image.Swap(image)
+	b.controller.Applied(msg)
 	b.uncleanElections.Add(msg.Delta.UncleanElections(before.Image, image.Image))
 	if fenced(before) && !fenced(image) {
 		// Send a heartbeat now, since the reply extends the lease. Without a lease, coordinators refuse their clients.

@@ -287,7 +287,7 @@ func TestShortVoterFormsNoMajorityWithLaggingVoter(t *testing.T) {
 // No broker can recognise a copy that is newer than all that the lagging voter has seen. Then the changes that only the
 // third voter has are lost. That voter must still be able to return.
 func TestVoterWithEntriesThatTheClusterHasLostStartsOver(t *testing.T) {
-	withThreeVoters(t, "", func(t *testing.T, cl *cluster) {
+	withThreeVoters(t, "", func(_ *testing.T, cl *cluster) {
 		cl.settleMetadata()
 		cl.kill(2)
 		time.Sleep(10 * time.Second)

@@ -217,7 +217,10 @@ func (c *controller) Receive(ctx actor.Context) {
 	case *walFailed:
 		c.fail(ctx, &metadataDiskError{fmt.Errorf("write the metadata log: %w", msg.err)})
 	case *actor.Terminated:
-		c.fail(ctx, fmt.Errorf("actor %s stopped", msg.Who.GetId()))
+		// The previous controller actor had the same name, so the end of one of its children can arrive here.
+		if slices.ContainsFunc([]*actor.PID{c.log, c.encoder, c.decider, c.applier}, msg.Who.Equal) {
+			c.fail(ctx, fmt.Errorf("actor %s stopped", msg.Who.GetId()))
+		}
 	case *actor.Stopping:
 		c.end(ctx)
 	default:

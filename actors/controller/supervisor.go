@@ -46,7 +46,7 @@ type Supervisor struct {
 
 	positions    *positions
 	started      bool                       // a controller actor has been started before
-	dropped      *metadata.Image            // image that the next controller actor must replace as a whole, or nil
+	dropped      bool                       // the next controller actor must replace the broker's image as a whole
 	cancelSearch context.CancelFunc         // ends findOtherController; nil if it does not run
 	note         atomic.Pointer[repairNote] // nil if the log has not been short
 }
@@ -146,7 +146,7 @@ func (s *Supervisor) Start(ctx actor.Context) {
 		applyEntries: (*applyEntries).apply, noteLeader: s.noteLeader,
 		positions: s.positions, first: !s.started, others: !s.Alone && s.Sys.Peers != nil,
 	}
-	cfg.replaceKnown, s.started = cfg.known == s.dropped, true
+	cfg.replaceKnown, s.started = s.dropped, true
 	if s.Sys.Peers != nil {
 		links := &raftLinks{sys: s.Sys, senders: make(map[uint64]wire.BrokerID)}
 		cfg.brokerOf, cfg.checkSender, cfg.peers, cfg.post = links.brokerOf, links.checkSender, s.Sys.Peers, links.post

@@ -92,9 +92,13 @@ func (s *Supervisor) dropImage(cause error) bool {
 		s.Sys.Fail(fmt.Errorf("%w: %w", ErrOutdatedMetadata, cause))
 		return false
 	}
-	s.dropped = image.Image
+	s.dropped = true
 	return true
 }
+
+// Applied tells the supervisor that the broker uses an image. Until a controller actor has replaced a dropped image, it
+// sends this image without an index.
+func (s *Supervisor) Applied(msg *ImageApplied) { s.dropped = s.dropped && msg.index == 0 }
 
 // startCopier spawns a logCopier in the place of the controller actor.
 func (s *Supervisor) startCopier(ctx actor.Context, short *shortLogError) {
