@@ -84,8 +84,9 @@ func TestClusterHealthSetsExitCode(t *testing.T) {
 	brokers, bootstrap := startThree(t)
 	must(t, "", "topic", "create", "orders", "--partitions=3", "--replication-factor=3", bootstrap)
 	text := must(t, "", "cluster", "health", "--wait", "--json", bootstrap)
-	if got := fields(t, text); !slices.Equal(got, []string{"healthy", "may_lose", "offline_partitions", "reasons", "under_replicated"}) {
-		t.Errorf("fields of cluster health --json = %q, want the five fields of released versions", got)
+	want := []string{"healthy", "may_lose", "may_lose_rack", "offline_partitions", "reasons", "under_replicated", "warnings"}
+	if got := fields(t, text); !slices.Equal(got, want) {
+		t.Errorf("fields of cluster health --json = %q, want the five fields of released versions, may_lose_rack and warnings", got)
 	}
 	if h := fromJSON[healthJSON](t, text); !h.Healthy || h.MayLose != 1 || h.Reasons == nil || len(h.Reasons) > 0 {
 		t.Errorf("health of three brokers = %+v, want healthy, and may_lose 1", h)
