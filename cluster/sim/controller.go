@@ -142,6 +142,7 @@ func (c *controller) commit() {
 	c.images = append(c.images, d.img)
 	for _, t := range c.w.truths {
 		t.checkEntry(before, d.img)
+		c.w.isolateAtJoin(before, t.number)
 	}
 	for _, m := range c.w.machines {
 		if r, _ := d.img.Registration(m.id); m.process != nil && r.Incarnation == m.process.incarnation {

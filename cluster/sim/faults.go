@@ -200,6 +200,17 @@ func (w *World) isolate(m *machine) {
 	}
 }
 
+// isolateAtJoin sometimes isolates a leader before it learns that its ISR has got a second replica.
+func (w *World) isolateAtJoin(before *metadata.Image, partition int) {
+	if !w.profile.IsolateAtJoin || w.Calm {
+		return
+	}
+	was, _ := before.Partition(w.topic, int32(partition))
+	if is := w.controller.partition(partition); len(was.ISR) == 1 && len(is.ISR) > 1 && is.Leader != wire.NoBroker && w.Chance(30) {
+		w.isolate(w.machines[is.Leader-1])
+	}
+}
+
 func (w *World) slowImages(m *machine) {
 	if m.process != nil {
 		m.process.imagesDelayed = w.Now() + w.Between(100*time.Millisecond, 5*time.Second)

@@ -129,9 +129,9 @@ var Mutants = play.Mutants[Profile]{
 		p.MinISR = 3
 	}},
 	{Name: AskCommittedOnly, Does: "a leader without a lease does not ask the replicas that it has proposed for the ISR", Focus: func(p *Profile) {
-		isolating(p)
+		*p = withoutFaults(p)
 		// With these settings, the leader can be alone in the ISR, and learn late that the controller has added another replica.
-		p.MinISR, p.SlowImages, p.FalseHints = 1, true, true
+		p.Replicas, p.MinISR, p.FaultEvery, p.Kill, p.IsolateAtJoin = 2, 1, 3*time.Second, true, true
 	}},
 	{Name: OlderCopyUnnoticed, Does: "a broker registers with an older copy of its disk as if it were the newest", Focus: goingBack},
 	{Name: ElectWithoutComparing, Does: "the controller elects a restarted replica from the ELR without comparing logs", Focus: goingBack},

@@ -27,6 +27,7 @@ type Profile struct {
 	GoBack, LoseOldest                              bool // a disk goes back in time, or loses its oldest records
 	NoController                                    bool // there is no controller for a while, as if a majority of the voters had failed
 	Isolate                                         bool // brokers are disconnected from the controller and other brokers, but not from clients
+	IsolateAtJoin                                   bool // a leader is sometimes isolated just as the controller adds a second replica to its ISR
 
 	Outage bool // after the faults, all brokers are killed at the same time, and one of them stays down for a while
 }
