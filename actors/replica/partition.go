@@ -184,7 +184,7 @@ func (p *Partition) Log() *storage.Log {
 	return p.log
 }
 
-// The type routes is the table of partitions. Every request reads it, and only the broker actor changes it. A
+// routes is the table of partitions. Every request reads it, and only the broker actor changes it. A
 // topic's id selects one of 256 maps. So a change copies only the map with the changed topic.
 type routes struct {
 	maps [256]atomic.Pointer[map[wire.TopicID][]*Partition]

@@ -278,7 +278,7 @@ func (t *stateTurn) initialize(key wire.ShareKey, s *state, q *wire.InitializeSh
 	return nil
 }
 
-// read() returns the state to a new leader, and fences the leaders before it. If the new leader lacks records that the
+// read returns the state to a new leader, and fences the leaders before it. If the new leader lacks records that the
 // previous one has delivered, other records get their offsets. So the progress at these offsets is removed.
 func (t *stateTurn) read(key wire.ShareKey, s *state, q *wire.ReadShareState) (*wire.ShareState, error) {
 	switch {

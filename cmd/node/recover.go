@@ -69,7 +69,7 @@ func PrepareRecovery(data []string, opts Options) (*Recovery, error) {
 	return r, nil
 }
 
-// open() opens the directories, and reads recovery.json of an unfinished recovery.
+// open opens the directories, and reads recovery.json of an unfinished recovery.
 func (r *Recovery) open(data []string) (err error) {
 	if r.dirs, err = r.opts.openAllStopped(data); err != nil {
 		return err
@@ -115,7 +115,7 @@ func checkOneBroker(dirs []*storage.Dir, newID string) error {
 	return nil
 }
 
-// survey() reads the metadata log.
+// survey reads the metadata log.
 func (r *Recovery) survey() error {
 	var err error
 	r.Interrupted = r.mark.RecoveryEpoch > 0

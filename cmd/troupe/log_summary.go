@@ -24,7 +24,7 @@ var (
 	partitionDirName = regexp.MustCompile(`.-[0-9]+`)
 )
 
-// summarize() counts the segments in a partition directory or in a log directory. It returns an error if the directory has no segment
+// summarize counts the segments in a partition directory or in a log directory. It returns an error if the directory has no segment
 // and no metadata log, because the user has probably given the wrong path.
 func summarize(path string) (logSummary, error) {
 	var found logSummary
