@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// listed() returns the actor with the given name on each broker.
+// listed returns the actor with the given name on each broker.
 func (c *testBroker) listed(name string) map[wire.BrokerID]wire.ListedActor {
 	c.t.Helper()
 	found := make(map[wire.BrokerID]wire.ListedActor)

@@ -94,7 +94,7 @@ func (b *Broker) ListActors(ctx context.Context, q *wire.ListActors) *wire.Actor
 // Events returns the last events of the cluster, the latest one first.
 func (b *Broker) Events(ctx context.Context) []wire.Event { return b.observer.Events(ctx) }
 
-// GroupProgress describes a group, and explains why it is behind. The result names only resources for which sees() returns
+// GroupProgress describes a group, and explains why it is behind. The result names only resources for which sees returns
 // true.
 func (b *Broker) GroupProgress(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error) {
 	return b.explainer.Group(ctx, id, sees)
@@ -116,7 +116,7 @@ func (b *Broker) LeaderFailures(ctx context.Context, partitions []wire.TopicPart
 	return b.explainer.LeaderFailures(ctx, partitions)
 }
 
-// BrokerFailure says what happens if a broker fails now. The result names only topics for which sees() returns true.
+// BrokerFailure says what happens if a broker fails now. The result names only topics for which sees returns true.
 func (b *Broker) BrokerFailure(ctx context.Context, id wire.BrokerID, sees func(topic string) bool) wire.BrokerOutlook {
 	return b.explainer.BrokerFailure(ctx, id, sees)
 }

@@ -243,8 +243,8 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	return root.opened, err
 }
 
-// describe() creates the parts that describe the cluster to operators. Other brokers can forward an operator's request to this broker, so
-// describe() also registers the handlers for these requests.
+// describe creates the parts that describe the cluster to operators. Other brokers can forward an operator's request to this broker, so
+// describe also registers the handlers for these requests.
 func (b *Broker) describe(deps Dependencies) {
 	cfg := &b.cfg
 	b.gossipKeys = controller.NewKeyRotation(b.sys, deps.GossipKeys)
@@ -273,7 +273,7 @@ func (b *Broker) describe(deps Dependencies) {
 	})
 }
 
-// join() waits until the metadata log is open, and then registers this broker. The reply to the registration comes once
+// join waits until the metadata log is open, and then registers this broker. The reply to the registration comes once
 // all partitions of this broker are open, or known to be unusable.
 func (b *Broker) join(ctx context.Context, opened <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)

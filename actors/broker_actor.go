@@ -42,7 +42,7 @@ type brokerActor struct {
 	stopped func() // called once all topic actors and the controller actor have stopped; nil until the message stopBroker arrives
 }
 
-// stopBroker stops the actors of all topics and the controller actor, and then calls done().
+// stopBroker stops the actors of all topics and the controller actor, and then calls done.
 type stopBroker struct{ done func() }
 
 // Receive implements actor.Actor.
@@ -93,7 +93,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.host.Followed(image, msg.Replies)
 }
 
-// fenced() returns whether this broker is fenced or not registered, according to its metadata image.
+// fenced returns whether this broker is fenced or not registered, according to its metadata image.
 func fenced(image *metadata.Local) bool {
 	registration, ok := image.Registration(image.Self)
 	return !ok || registration.Fenced

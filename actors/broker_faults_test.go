@@ -70,7 +70,7 @@ func (h *havoc) expectProgress(within time.Duration) {
 	})
 }
 
-// acknowledged() returns the number of acknowledged batches of each partition.
+// acknowledged returns the number of acknowledged batches of each partition.
 func (h *havoc) acknowledged() (counts [havocPartitions]int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -80,7 +80,7 @@ func (h *havoc) acknowledged() (counts [havocPartitions]int) {
 	return counts
 }
 
-// epochs() returns the leader epochs of the topic's partitions and the raft term of the metadata log. Each election
+// epochs returns the leader epochs of the topic's partitions and the raft term of the metadata log. Each election
 // changes one of them.
 func (h *havoc) epochs() string {
 	var all []wire.LeaderEpoch
@@ -168,11 +168,11 @@ func TestOtherBrokersLeadWhenADiskFails(t *testing.T) {
 	}
 }
 
-// clock() returns the present time on the clocks of a test broker. The parameter "lead" is the time by which both the
+// clock returns the present time on the clocks of a test broker. The parameter "lead" is the time by which both the
 // monotonic clock and the wall clock are ahead of the virtual time. wallSeconds changes only the wall clock, and can be
 // negative.
 //
-// Virtual times have no monotonic reading, and package time has no function that adds one. So clock() writes the fields
+// Virtual times have no monotonic reading, and package time has no function that adds one. So clock writes the fields
 // of time.Time directly.
 func clock(lead time.Duration, wallSeconds int64) time.Time {
 	const (

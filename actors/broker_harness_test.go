@@ -28,14 +28,14 @@ type testBroker struct {
 	dirs  []*storage.Dir
 	ahead atomic.Int64 // time in nanoseconds by which the broker's clock is ahead of the virtual time
 	wall  atomic.Int64 // number of seconds by which an operator has changed the wall clock; the monotonic clock is unaffected
-	// The field "planted" has the name of a function, or is nil. When this function next reads the clock, directly or not, the clock panics.
+	// planted has the name of a function, or is nil. When this function next reads the clock, directly or not, the clock panics.
 	planted atomic.Pointer[string]
 }
 
 // lastIncarnation is the incarnation of the broker that was started last.
 var lastIncarnation wire.Incarnation = 1
 
-// start() starts a broker that runs alone. The paths are its log directories, by default /data.
+// start starts a broker that runs alone. The paths are its log directories, by default /data.
 func start(t *testing.T, disk storage.FS, paths ...string) *testBroker {
 	t.Helper()
 	return startWith(t, Dependencies{FS: disk, Logger: slog.New(slog.DiscardHandler)}, paths...)
@@ -80,7 +80,7 @@ func openDir(t *testing.T, disk storage.FS, path string) *storage.Dir {
 	return dir
 }
 
-// now() returns the time on the broker's clock.
+// now returns the time on the broker's clock.
 func (c *testBroker) now() time.Time {
 	if name := c.planted.Load(); name != nil && strings.Contains(string(debug.Stack()), *name) && c.planted.CompareAndSwap(name, nil) {
 		panic("planted")
@@ -88,7 +88,7 @@ func (c *testBroker) now() time.Time {
 	return clock(time.Duration(c.ahead.Load()), c.wall.Load())
 }
 
-// end() stops the broker and closes its directories.
+// end stops the broker and closes its directories.
 func (c *testBroker) end() {
 	c.t.Helper()
 	if err := c.Stop(c.t.Context()); err != nil {
@@ -104,7 +104,7 @@ func (c *testBroker) end() {
 	time.Sleep(2 * time.Second)
 }
 
-// topic() creates a topic with one replica and returns its id. The parameter "configs" has keys and values in turn.
+// topic creates a topic with one replica and returns its id. The parameter "configs" has keys and values in turn.
 func (c *testBroker) topic(name string, partitions int32, configs ...string) wire.TopicID {
 	c.t.Helper()
 	t := wire.NewTopic{Name: name, Partitions: partitions, ReplicationFactor: 1}
@@ -124,7 +124,7 @@ type produceDone chan wire.ProduceReply
 // ProduceDone implements wire.ProduceDone.
 func (d produceDone) ProduceDone(_ int, reply wire.ProduceReply) { d <- reply }
 
-// The type replies collects the replies to produce requests. Each request has a slot number, and its reply has the same
+// replies collects the replies to produce requests. Each request has a slot number, and its reply has the same
 // number.
 type replies struct {
 	mu  sync.Mutex
@@ -141,7 +141,7 @@ func (r *replies) ProduceDone(slot int, reply wire.ProduceReply) {
 	r.got[slot] = append(r.got[slot], reply)
 }
 
-// of() returns the replies for a slot, after all actors have finished their work.
+// of returns the replies for a slot, after all actors have finished their work.
 func (r *replies) of(slot int) []wire.ProduceReply {
 	synctest.Wait()
 	r.mu.Lock()
@@ -149,7 +149,7 @@ func (r *replies) of(slot int) []wire.ProduceReply {
 	return r.got[slot]
 }
 
-// one() returns the only reply for a slot.
+// one returns the only reply for a slot.
 func (r *replies) one(t *testing.T, slot int) wire.ProduceReply {
 	t.Helper()
 	got := r.of(slot)
@@ -159,7 +159,7 @@ func (r *replies) one(t *testing.T, slot int) wire.ProduceReply {
 	return got[0]
 }
 
-// none() checks that there is no reply for a slot.
+// none checks that there is no reply for a slot.
 func (r *replies) none(t *testing.T, slot int) {
 	t.Helper()
 	if got := r.of(slot); len(got) != 0 {
@@ -180,7 +180,7 @@ func recordsOf(n int, producer wire.ProducerID, sequence wire.Sequence) []byte {
 	return b.Finish(producer, epoch, sequence)
 }
 
-// produce() sends a batch to the first partition of a topic, and returns at once. The reply goes to r.
+// produce sends a batch to the first partition of a topic, and returns at once. The reply goes to r.
 func (c *testBroker) produce(r *replies, slot int, topic wire.TopicID, acks wire.Acks, batch []byte) {
 	c.Produce(&wire.Produce{Topic: topic, Acks: acks, Batches: batch, Done: r, Slot: slot, Deadline: time.Now().Add(time.Minute)})
 }
@@ -190,7 +190,7 @@ func (c *testBroker) replicaOf(topic wire.TopicID) *actor.PID {
 	return c.partitions.Find(topic, 0).Replica()
 }
 
-// offsets() returns the log start offset and the high watermark of a topic's first partition, or NoOffset if this broker
+// offsets returns the log start offset and the high watermark of a topic's first partition, or NoOffset if this broker
 // does not lead the partition.
 func (c *testBroker) offsets(topic wire.TopicID) (start, highWatermark wire.Offset) {
 	if view := c.partitions.View(topic, 0); view != nil {

@@ -410,7 +410,7 @@ func TestDeleteTopicWhileReplicaRestartsLeavesNoLog(t *testing.T) {
 	})
 }
 
-// alter() changes the configuration of a topic or of all brokers. Each pair is "key=value".
+// alter changes the configuration of a topic or of all brokers. Each pair is "key=value".
 func (c *testBroker) alter(resource wire.ConfigResource, pairs ...string) {
 	c.t.Helper()
 	alter := wire.AlterConfigs{Resource: resource}

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// numbered() returns a compressed batch with n records. Record i has the key "key <first+i>", and every tenth record is a
+// numbered returns a compressed batch with n records. Record i has the key "key <first+i>", and every tenth record is a
 // tombstone.
 func numbered(first, n int) []byte {
 	var b record.Builder

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type cluster is a cluster of brokers for tests. Its disks and its network are in memory, and its time is virtual
+// cluster is a cluster of brokers for tests. Its disks and its network are in memory, and its time is virtual
 // (testing/synctest).
 type cluster struct {
 	t     *testing.T
@@ -68,7 +68,7 @@ func startTuned(t *testing.T, n int, tune func(*Config)) *cluster {
 // clusterLog is the logger of all brokers. Set it to another logger to debug a test.
 var clusterLog = slog.New(slog.DiscardHandler)
 
-// start() starts a broker on its disk and returns once it is registered.
+// start starts a broker on its disk and returns once it is registered.
 func (cl *cluster) start(id wire.BrokerID) {
 	cl.t.Helper()
 	c, err := cl.begin(id)
@@ -81,7 +81,7 @@ func (cl *cluster) start(id wire.BrokerID) {
 	cl.mu.Unlock()
 }
 
-// begin() starts a broker on its disk, and returns the error if that fails.
+// begin starts a broker on its disk, and returns the error if that fails.
 func (cl *cluster) begin(id wire.BrokerID) (*testBroker, error) {
 	ctx, cancel := context.WithTimeout(cl.t.Context(), startStopTimeout)
 	defer cancel()
@@ -139,7 +139,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	return c, nil
 }
 
-// wipe() gives a stopped broker an empty disk.
+// wipe gives a stopped broker an empty disk.
 func (cl *cluster) wipe(id wire.BrokerID) {
 	cl.wiped++
 	cl.disks[id] = blankDisk(cl.t)
@@ -158,7 +158,7 @@ func (cl *cluster) startAll(ids ...wire.BrokerID) {
 	}
 }
 
-// kill() stops a broker as if its process were killed: the broker sends nothing more to other brokers.
+// kill stops a broker as if its process were killed: the broker sends nothing more to other brokers.
 func (cl *cluster) kill(id wire.BrokerID) {
 	cl.t.Helper()
 	cl.mu.Lock()
@@ -178,7 +178,7 @@ func (cl *cluster) kill(id wire.BrokerID) {
 	}
 }
 
-// end() stops all running brokers.
+// end stops all running brokers.
 func (cl *cluster) end() {
 	cl.t.Helper()
 	for id := range cl.disks {
@@ -191,7 +191,7 @@ func (cl *cluster) end() {
 	time.Sleep(2 * time.Second)
 }
 
-// any() returns the running broker with the lowest id.
+// any returns the running broker with the lowest id.
 func (cl *cluster) any() *testBroker {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -208,18 +208,18 @@ func (cl *cluster) memberOrAny(id wire.BrokerID) *testBroker {
 	return cl.anyLocked()
 }
 
-// anyLocked is like any(), for callers that hold cl.mu. It panics if no broker runs.
+// anyLocked is like any, for callers that hold cl.mu. It panics if no broker runs.
 func (cl *cluster) anyLocked() *testBroker {
 	return cl.members[slices.Min(slices.Collect(maps.Keys(cl.members)))]
 }
 
-// await() waits until condition() returns true, for at most 10 seconds. That is enough for a failover.
+// await waits until condition returns true, for at most 10 seconds. That is enough for a failover.
 func (cl *cluster) await(description string, condition func() bool) {
 	cl.t.Helper()
 	cl.awaitAtMost(10*time.Second, description, condition)
 }
 
-// awaitAtMost waits until condition() returns true. If that takes longer than the limit, the test fails with the description.
+// awaitAtMost waits until condition returns true. If that takes longer than the limit, the test fails with the description.
 func (cl *cluster) awaitAtMost(limit time.Duration, description string, condition func() bool) {
 	cl.t.Helper()
 	for began := time.Now(); time.Since(began) < limit; time.Sleep(10 * time.Millisecond) {
@@ -244,7 +244,7 @@ func (cl *cluster) awaitReady() {
 	})
 }
 
-// voters() returns the voters of the metadata log, according to the controller.
+// voters returns the voters of the metadata log, according to the controller.
 func (cl *cluster) voters() (ids []wire.BrokerID) {
 	for id, c := range cl.members {
 		if c.View().Controller() == id {
@@ -295,7 +295,7 @@ func (cl *cluster) awaitTopic(name string) {
 	})
 }
 
-// observer() returns a broker that is neither voter nor learner.
+// observer returns a broker that is neither voter nor learner.
 func (cl *cluster) observer() wire.BrokerID {
 	for id, c := range cl.members {
 		q := cl.members[c.View().Controller()].Quorum()

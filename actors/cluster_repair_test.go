@@ -21,7 +21,7 @@ import (
 // The tests in this file damage or lose metadata logs. Then they check that the cluster repairs itself, or that an
 // operator can recover it.
 
-// damage() overwrites a few bytes near the beginning of each metadata log segment of a stopped broker.
+// damage overwrites a few bytes near the beginning of each metadata log segment of a stopped broker.
 func (cl *cluster) damage(id wire.BrokerID) {
 	cl.t.Helper()
 	dir := "/data/__cluster_metadata"
@@ -99,7 +99,7 @@ func TestDamagedMetadataLogIsKeptIfNoOtherBrokerIsController(t *testing.T) {
 	})
 }
 
-// offline() opens the log directory of a stopped broker, calls f, and closes the directory.
+// offline opens the log directory of a stopped broker, calls f, and closes the directory.
 func (cl *cluster) offline(id wire.BrokerID, f func(dir *storage.Dir) error) {
 	cl.t.Helper()
 	dc := storage.DefaultDirConfig()
@@ -156,7 +156,7 @@ func TestOperatorRecoversClusterWithTheMetadataOfOneVoter(t *testing.T) {
 	})
 }
 
-// check() returns nil if ok is true, and otherwise an error with the given text.
+// check returns nil if ok is true, and otherwise an error with the given text.
 func check(ok bool, failure string) error {
 	if ok {
 		return nil

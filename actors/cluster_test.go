@@ -286,7 +286,7 @@ func TestCreatedTopicsRemainWhenControllersAreKilled(t *testing.T) {
 		var work sync.WaitGroup
 		ctx, stop := context.WithCancel(t.Context())
 		acknowledged := make(map[string]bool)
-		// running() returns one of the running brokers, depending on n. Brokers stop and start during the test.
+		// running returns one of the running brokers, depending on n. Brokers stop and start during the test.
 		running := func(n int) *testBroker {
 			cl.mu.Lock()
 			defer cl.mu.Unlock()

@@ -76,7 +76,7 @@ func (cl *cluster) consumeLarge(topic wire.TopicID) (whole []byte) {
 	return whole
 }
 
-// awaitHealth waits until condition() returns true for the health of the cluster. If the test fails, awaitHealth logs
+// awaitHealth waits until condition returns true for the health of the cluster. If the test fails, awaitHealth logs
 // the last health.
 func (cl *cluster) awaitHealth(description string, condition func(wire.ClusterHealth) bool) {
 	cl.t.Helper()

@@ -150,7 +150,7 @@ func TestPartitionExplanationNamesFaultyDiskLinkOrBroker(t *testing.T) {
 	}
 }
 
-// The type consumer is a member of a group that reads one topic. It owns partitions of this topic.
+// consumer is a member of a group that reads one topic. It owns partitions of this topic.
 type consumer struct {
 	c       *testBroker
 	group   wire.GroupID
@@ -161,7 +161,7 @@ type consumer struct {
 	offsets map[int32]wire.Offset
 }
 
-// heartbeat() sends a heartbeat, and adopts the partitions that the coordinator assigns.
+// heartbeat sends a heartbeat, and adopts the partitions that the coordinator assigns.
 func (m *consumer) heartbeat() {
 	m.c.t.Helper()
 	q := &wire.ConsumerHeartbeat{
@@ -181,7 +181,7 @@ func (m *consumer) heartbeat() {
 	}
 }
 
-// read() commits offsets as if the member had read up to n more records from each of its partitions. end() returns the log end
+// read commits offsets as if the member had read up to n more records from each of its partitions. end returns the log end
 // offset of a partition.
 func (m *consumer) read(n int, end func(partition int32) wire.Offset) {
 	m.c.t.Helper()
@@ -208,7 +208,7 @@ func TestGroupExplanationNamesCauseOfLag(t *testing.T) {
 	type group struct {
 		arrives [3]int // records that arrive in each partition during a step
 		reads   int    // maximum number of records that a member reads from a partition during a step
-		// gone() says what a member still does in a step: whether it commits, and whether it sends heartbeats. If gone is
+		// gone says what a member still does in a step: whether it commits, and whether it sends heartbeats. If gone is
 		// nil, all members do both.
 		gone  func(step int, m wire.MemberID) (commits, beats bool)
 		cause wire.LagCause

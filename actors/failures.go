@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// The type failures writes a file for each actor that panics. "troupe chaos replay" turns the file into a Go test.
+// failures writes a file for each actor that panics. "troupe chaos replay" turns the file into a Go test.
 type failures struct {
 	fsys    storage.FS
 	dir     string
@@ -34,7 +34,7 @@ var errTooManyFailures = errors.New("the directory " + failuresDir + " has too m
 
 var notInFileNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// write() is called on the goroutine of the actor that has panicked.
+// write is called on the goroutine of the actor that has panicked.
 func (f *failures) write(failure *recording.Failure) {
 	name := notInFileNames.ReplaceAllString(failure.Actor, "-")
 	name = filepath.Join(f.dir, name[:min(len(name), 100)]+".json")

@@ -23,7 +23,7 @@ type fakeBroker struct {
 	epoch   wire.LeaderEpoch // leader epoch in its messages
 
 	mu       sync.Mutex
-	received []wire.PeerMessage // messages since the previous call of last()
+	received []wire.PeerMessage // messages since the previous call of last
 }
 
 const fakeBrokerID wire.BrokerID = 9
@@ -49,7 +49,7 @@ func (s *fakeBroker) sendToReplica(m wire.PeerMessage) {
 	}
 }
 
-// position() asks the follower for the end of its log.
+// position asks the follower for the end of its log.
 func (s *fakeBroker) position() *wire.Position {
 	s.t.Helper()
 	s.last()
@@ -61,7 +61,7 @@ func (s *fakeBroker) position() *wire.Position {
 	return p
 }
 
-// append() sends batches that begin at the log end offset in p, and returns the last reply of the follower.
+// append sends batches that begin at the log end offset in p, and returns the last reply of the follower.
 func (s *fakeBroker) append(p *wire.Position, batches []byte) wire.PeerMessage {
 	s.t.Helper()
 	s.last()
@@ -72,7 +72,7 @@ func (s *fakeBroker) append(p *wire.Position, batches []byte) wire.PeerMessage {
 	return s.last()
 }
 
-// last() returns the last message since the previous call, or nil.
+// last returns the last message since the previous call, or nil.
 func (s *fakeBroker) last() (m wire.PeerMessage) {
 	synctest.Wait()
 	s.mu.Lock()

@@ -35,7 +35,7 @@ func withForwarding(t *testing.T, f func(t *testing.T, n *memoryNetwork, leader 
 }
 
 // withForwardingBroker runs a test with two brokers. Broker 1 is complete and leads all partitions. Broker 2 does nothing but forward requests to
-// broker 1. The test must call refresh() after each change of the metadata, to copy the metadata image to broker 2.
+// broker 1. The test must call refresh after each change of the metadata, to copy the metadata image to broker 2.
 func withForwardingBroker(t *testing.T, f func(t *testing.T, n *memoryNetwork, leader *testBroker, other *Broker, refresh func())) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

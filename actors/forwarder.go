@@ -36,7 +36,7 @@ func (f Forwarder) ListGroups(ctx context.Context, q *wire.ListGroups) wire.Grou
 	return f.groups.ListEverywhere(ctx, q)
 }
 
-// Explain says why a group is behind, or why a partition has a problem. For a group, the answer names only resources for which sees() returns true.
+// Explain says why a group is behind, or why a partition has a problem. For a group, the answer names only resources for which sees returns true.
 // For a partition, the caller must have checked the permissions.
 func (f Forwarder) Explain(ctx context.Context, q *wire.ExplainRequest, sees func(wire.Resource) bool) (wire.Diagnosis, error) {
 	return f.explainer.Explain(ctx, q, sees)

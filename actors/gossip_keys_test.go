@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type rings has the gossip keys of all brokers in a test. After every change, it checks that the brokers can still
+// rings has the gossip keys of all brokers in a test. After every change, it checks that the brokers can still
 // decrypt each other's gossip.
 type rings struct {
 	t *testing.T
@@ -31,7 +31,7 @@ type memoryRing struct {
 	keys []wire.GossipKey // the broker encrypts with the first one
 }
 
-// encrypt() gives the same key to some brokers of a cluster.
+// encrypt gives the same key to some brokers of a cluster.
 func (cl *cluster) encrypt(ids ...wire.BrokerID) *rings {
 	all := &rings{t: cl.t, of: make(map[wire.BrokerID]*memoryRing)}
 	for _, id := range ids {
@@ -40,7 +40,7 @@ func (cl *cluster) encrypt(ids ...wire.BrokerID) *rings {
 	return all
 }
 
-// give() gives keys to a broker.
+// give gives keys to a broker.
 func (all *rings) give(cl *cluster, id wire.BrokerID, keys ...wire.GossipKey) {
 	ring := &memoryRing{all: all, keys: keys}
 	all.of[id], cl.members[id].gossipKeys.Keys = ring, ring
@@ -52,7 +52,7 @@ func (r *memoryRing) Fingerprints() (names []string) {
 	return r.names()
 }
 
-// names() is like Fingerprints, for callers that hold the mutex.
+// names is like Fingerprints, for callers that hold the mutex.
 func (r *memoryRing) names() (names []string) {
 	for _, key := range r.keys {
 		names = append(names, key.Fingerprint())
@@ -78,7 +78,7 @@ func (r *memoryRing) Forget(keep []string) error {
 	})
 }
 
-// change() calls do() to change the keys. If failAt has chosen this change to fail, change() returns an error instead.
+// change calls do to change the keys. If failAt has chosen this change to fail, change returns an error instead.
 func (r *memoryRing) change(do func()) error {
 	r.all.mu.Lock()
 	defer r.all.mu.Unlock()
@@ -91,7 +91,7 @@ func (r *memoryRing) change(do func()) error {
 	return nil
 }
 
-// check() checks that each broker has the keys with which the other brokers encrypt.
+// check checks that each broker has the keys with which the other brokers encrypt.
 func (all *rings) check() {
 	for id, ring := range all.of {
 		if len(ring.keys) == 0 || len(ring.keys) > 3 {

@@ -142,7 +142,7 @@ func TestQueuedRecordsOfGroupsAreBounded(t *testing.T) {
 	})
 }
 
-// canceled() returns a context that has ended. With this context, AskGroup does not wait for the coordinator's reply.
+// canceled returns a context that has ended. With this context, AskGroup does not wait for the coordinator's reply.
 func canceled(t *testing.T) context.Context {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// billing() starts three brokers with the topic "orders". The group "billing" has committed offset 1 of this topic.
+// billing starts three brokers with the topic "orders". The group "billing" has committed offset 1 of this topic.
 func billing(t *testing.T) (cl *cluster, coordinator *testBroker) {
 	t.Helper()
 	cl = startCluster(t, 3)

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type committer is a client that commits ascending offsets of one group. It also reads the committed offset, and
+// committer is a client that commits ascending offsets of one group. It also reads the committed offset, and
 // fails the test if that is below the last acknowledged offset.
 type committer struct {
 	*havoc
@@ -70,7 +70,7 @@ func TestAcknowledgedCommitsSurviveRandomFaults(t *testing.T) {
 	}
 }
 
-// committers() returns two clients for each of the first havocPartitions partitions of the offsets topic. Each client has
+// committers returns two clients for each of the first havocPartitions partitions of the offsets topic. Each client has
 // its own group.
 func (h *havoc) committers(seed uint64) (list []*committer) {
 	groups := make(map[int32]int) // number of groups by partition
@@ -105,11 +105,11 @@ func (c *committer) finalOffset() (offset wire.Offset) {
 	return offset
 }
 
-// run() sends requests to the group's coordinator until ctx ends.
+// run sends requests to the group's coordinator until ctx ends.
 func (c *committer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		time.Sleep(25 * time.Millisecond)
-		id, err := c.asked().FindCoordinator(ctx, c.group) // asked() returns any running broker
+		id, err := c.asked().FindCoordinator(ctx, c.group) // asked returns any running broker
 		c.cluster.mu.Lock()
 		coordinator := c.members[id]
 		c.cluster.mu.Unlock()
@@ -122,7 +122,7 @@ func (c *committer) run(ctx context.Context) {
 	}
 }
 
-// turn() commits the next offset, or reads the committed one.
+// turn commits the next offset, or reads the committed one.
 func (c *committer) turn(ctx context.Context, coordinator *testBroker) {
 	if c.rng.IntN(3) > 0 {
 		c.tried++

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type member is a client in a classic consumer group.
+// member is a client in a classic consumer group.
 type member struct {
 	c          *testBroker
 	group      wire.GroupID
@@ -22,7 +22,7 @@ type member struct {
 	members    []wire.MemberID // all members of the group, if this one is the group leader
 }
 
-// join() sends JoinGroup requests until this member is in a new generation.
+// join sends JoinGroup requests until this member is in a new generation.
 func (m *member) join() error {
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) { // virtual time
 		reply, err := m.c.AskGroup(m.c.t.Context(), &wire.JoinGroup{
@@ -51,8 +51,8 @@ func (m *member) join() error {
 	}
 }
 
-// sync() sends a SyncGroup request. The assignment that the group leader sends for a member is the id of that member.
-// sync() checks that this member receives its own id.
+// sync sends a SyncGroup request. The assignment that the group leader sends for a member is the id of that member.
+// sync checks that this member receives its own id.
 func (m *member) sync() error {
 	q := &wire.SyncGroup{Group: m.group, Generation: m.generation, Member: m.id}
 	for _, other := range m.members {
@@ -68,7 +68,7 @@ func (m *member) sync() error {
 	return err
 }
 
-// commit() commits an offset as this member, in its generation.
+// commit commits an offset as this member, in its generation.
 func (m *member) commit(offset wire.Offset) error {
 	q := commitOf(m.group, "orders", offset)
 	q.Generation, q.Member = m.generation, m.id
@@ -79,7 +79,7 @@ func (m *member) commit(offset wire.Offset) error {
 	return err
 }
 
-// together() calls a function for all members at the same time, and returns the errors.
+// together calls a function for all members at the same time, and returns the errors.
 func together(members []*member, do func(*member) error) error {
 	outcomes := make(chan error)
 	for _, m := range members {

@@ -67,7 +67,7 @@ func largeCommitOf(group wire.GroupID, topic string, offset wire.Offset, times i
 	return q
 }
 
-// committed() returns the offset that a group has committed for the first partition of a topic, or NoOffset.
+// committed returns the offset that a group has committed for the first partition of a topic, or NoOffset.
 func (c *testBroker) committed(group wire.GroupID, topic string) wire.Offset {
 	c.t.Helper()
 	reply, err := c.askWithRetry(fetchOf(group, topic))
@@ -134,7 +134,7 @@ func (c *testBroker) billingShard() *coordinators.Shard {
 	return shard
 }
 
-// coordinated() reports whether a group has an actor on this broker.
+// coordinated reports whether a group has an actor on this broker.
 func (c *testBroker) coordinated(group wire.GroupID) bool {
 	_, err := c.groups.Find(group)
 	return err == nil
@@ -212,7 +212,7 @@ func TestCoordinatorMovesWithTheLeaderOfItsPartition(t *testing.T) {
 	})
 }
 
-// coordinator() waits until a running broker coordinates the group, and returns that broker.
+// coordinator waits until a running broker coordinates the group, and returns that broker.
 func (cl *cluster) coordinator(group wire.GroupID) (found *testBroker) {
 	cl.t.Helper()
 	cl.await("a running broker coordinates "+string(group), func() bool {

@@ -28,7 +28,7 @@ func (p *txnClient) commitOffset(offset wire.Offset) {
 	}
 }
 
-// marker() returns the marker that commits the client's open transaction.
+// marker returns the marker that commits the client's open transaction.
 func (p *txnClient) marker() *wire.TransactionMarker {
 	next := p.identity
 	next.Epoch++

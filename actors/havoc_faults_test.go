@@ -117,7 +117,7 @@ func (h *havoc) breakDisk(id wire.BrokerID, kind int) {
 	h.note("repaired the disk of broker %d", id)
 }
 
-// reassign() starts to move a random partition to all brokers except one, and does not wait for the end of the move.
+// reassign starts to move a random partition to all brokers except one, and does not wait for the end of the move.
 func (h *havoc) reassign(away wire.BrokerID) {
 	partition := int32(h.rng.IntN(havocPartitions))
 	var to []wire.BrokerID
@@ -137,7 +137,7 @@ func (h *havoc) reassign(away wire.BrokerID) {
 	}
 }
 
-// disturb() creates another topic, writes to it and deletes it, again and again until ctx ends.
+// disturb creates another topic, writes to it and deletes it, again and again until ctx ends.
 func (h *havoc) disturb(ctx context.Context) {
 	for ctx.Err() == nil {
 		each, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -156,7 +156,7 @@ func (h *havoc) disturb(ctx context.Context) {
 	}
 }
 
-// asked() returns a running broker to which the test can send requests. If no broker runs, it waits for one.
+// asked returns a running broker to which the test can send requests. If no broker runs, it waits for one.
 func (h *havoc) asked() *testBroker {
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		h.cluster.mu.Lock()
@@ -168,7 +168,7 @@ func (h *havoc) asked() *testBroker {
 	}
 }
 
-// crash() kills the process of a broker. If power is true, the machine loses its power, so writes that were not synced
+// crash kills the process of a broker. If power is true, the machine loses its power, so writes that were not synced
 // can be lost.
 func (h *havoc) crash(id wire.BrokerID, power bool) {
 	h.note("kill broker %d, with a power cut: %t", id, power)

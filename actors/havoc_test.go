@@ -24,7 +24,7 @@ var (
 	havocLong  = flag.Bool("havoc-long", false, "cause twelve faults with each seed, not only four, while producers send more batches")
 )
 
-// The type havoc is a cluster with random faults: it breaks brokers, links, disks and actors while clients send requests.
+// havoc is a cluster with random faults: it breaks brokers, links, disks and actors while clients send requests.
 // Time is virtual. The faults are in havoc_faults_test.go.
 //
 // A seed determines the faults, but not the exact run, because the Go scheduler decides which goroutine runs first.
@@ -93,7 +93,7 @@ func TestAcknowledgedRecordsSurviveRandomFaults(t *testing.T) {
 	}
 }
 
-// create() creates the topic under test.
+// create creates the topic under test.
 func (h *havoc) create() {
 	h.t.Helper()
 	h.awaitReady()
@@ -112,7 +112,7 @@ func (h *havoc) create() {
 	h.settled()
 }
 
-// settled() waits until all replicas are in sync and no reassignment is under way.
+// settled waits until all replicas are in sync and no reassignment is under way.
 func (h *havoc) settled() {
 	h.t.Helper()
 	h.awaitAtMost(time.Minute, "all replicas are in sync", func() bool {
@@ -147,14 +147,14 @@ func (h *havoc) logTrace() {
 	}
 }
 
-// note() adds a line to the trace.
+// note adds a line to the trace.
 func (h *havoc) note(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.trace = append(h.trace, time.Now().Format("04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// The type flight is a batch that has not been acknowledged yet.
+// flight is a batch that has not been acknowledged yet.
 type flight struct {
 	sequence wire.Sequence
 	value    string
@@ -172,7 +172,7 @@ func (h *havoc) startProducers(ctx context.Context, producers *sync.WaitGroup) {
 	}
 }
 
-// produce() is an idempotent producer. It sends several batches at a time, and repeats them in order until they are
+// produce is an idempotent producer. It sends several batches at a time, and repeats them in order until they are
 // acknowledged. It sends the first batch alone, so that the leader knows the producer when the others arrive.
 func (h *havoc) produce(ctx context.Context, partition int32) {
 	producer := wire.ProducerID(1000 + partition)
@@ -200,7 +200,7 @@ func (h *havoc) produce(ctx context.Context, partition int32) {
 	}
 }
 
-// record() stores an acknowledged batch for the final check.
+// record stores an acknowledged batch for the final check.
 func (h *havoc) record(partition int32, f *flight) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -210,7 +210,7 @@ func (h *havoc) record(partition int32, f *flight) {
 	h.acked[partition][f.reply.BaseOffset] = f.value
 }
 
-// try() sends batches to the leader and waits for the replies. It returns false if the partition has no leader.
+// try sends batches to the leader and waits for the replies. It returns false if the partition has no leader.
 func (h *havoc) try(partition int32, producer wire.ProducerID, flights []*flight) bool {
 	leader := h.leaderOf(h.topic, partition)
 	if leader == nil {
@@ -255,7 +255,7 @@ func (h *havoc) leaderOf(topic wire.TopicID, partition int32) *testBroker {
 	return h.members[newest.Leader]
 }
 
-// check() reads all replicas at the end of a test. All replicas of a partition must have the same bytes. Each batch must
+// check reads all replicas at the end of a test. All replicas of a partition must have the same bytes. Each batch must
 // appear once and in order, and each acknowledged batch must be at its offset.
 func (h *havoc) check() {
 	for n := range int32(havocPartitions) {
@@ -281,7 +281,7 @@ func (h *havoc) check() {
 	}
 }
 
-// read() returns the bytes of a replica's log, from offset 0 up to the offset "end".
+// read returns the bytes of a replica's log, from offset 0 up to the offset "end".
 func (h *havoc) read(b *testBroker, partition int32, end wire.Offset) (whole []byte) {
 	log := b.partitions.Find(h.topic, partition).Log()
 	for from := wire.Offset(0); from < end; {

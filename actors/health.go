@@ -24,7 +24,7 @@ const (
 	reasonKinds
 )
 
-// The type health builds a wire.ClusterHealth.
+// health builds a wire.ClusterHealth.
 type health struct {
 	wire.ClusterHealth
 
@@ -97,7 +97,7 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 	return h.ClusterHealth
 }
 
-// advise() says what to do about a reason, unless there is advice about an earlier reason of the same kind.
+// advise says what to do about a reason, unless there is advice about an earlier reason of the same kind.
 func (h *health) advise(kind int, format string, args ...any) {
 	if h.advice[kind] == "" {
 		h.advice[kind] = fmt.Sprintf(format, args...)
@@ -110,7 +110,7 @@ func (h *health) adviseRestart(kind int, broker wire.BrokerID) {
 		broker, broker)
 }
 
-// reasons() returns at most maxReasons reasons, the most important ones first. If it leaves out reasons, a further element says
+// reasons returns at most maxReasons reasons, the most important ones first. If it leaves out reasons, a further element says
 // how many.
 func (h *health) reasons() (reasons []string) {
 	all := 0

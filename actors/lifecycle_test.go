@@ -115,7 +115,7 @@ func TestTopicIsDeletedWhileItsReplicaWaitsToRestart(t *testing.T) {
 	})
 }
 
-// The type unreadable is a disk on which the files with the name partition.metadata cannot be read. Each log has such a
+// unreadable is a disk on which the files with the name partition.metadata cannot be read. Each log has such a
 // file, with its topic id.
 type unreadable struct {
 	storage.FS

@@ -37,7 +37,7 @@ func (cl *cluster) produceFours(topic wire.TopicID, batches int) {
 	}
 }
 
-// reaches() waits until the given number of replicas have a log with this start and end.
+// reaches waits until the given number of replicas have a log with this start and end.
 func (cl *cluster) reaches(topic wire.TopicID, replicas int, start, end wire.Offset) {
 	cl.t.Helper()
 	cl.await("all replicas have the same log", func() bool {

@@ -17,7 +17,7 @@ type loopGuard struct {
 // maxMessagesPerInstant is the number of messages of one type that counts as a loop, if no time passes between them.
 const maxMessagesPerInstant = 20_000
 
-// admit() counts a message. It returns false if the network must drop the message to end a loop.
+// admit counts a message. It returns false if the network must drop the message to end a loop.
 func (g *loopGuard) admit(message any) bool {
 	if now := time.Now(); !now.Equal(g.instant) {
 		g.instant, g.sent = now, make(map[reflect.Type]int)

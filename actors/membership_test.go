@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// fenced() returns whether a broker is fenced in the metadata image of broker c.
+// fenced returns whether a broker is fenced in the metadata image of broker c.
 func (c *testBroker) fenced(id wire.BrokerID) bool {
 	registration, _ := c.sys.Image.Load().Registration(id)
 	return registration.Fenced

@@ -52,7 +52,7 @@ const memoryQueue = 10_000
 
 var errCut = errors.New("the link was cut")
 
-// join() adds a broker to the network and returns its links. An earlier incarnation of the broker leaves the network.
+// join adds a broker to the network and returns its links. An earlier incarnation of the broker leaves the network.
 func (n *memoryNetwork) join(id wire.BrokerID, incarnation wire.Incarnation) *memoryLinks {
 	n.leave(id)
 	l := &memoryLinks{
@@ -82,7 +82,7 @@ func (l *memoryLinks) Attach(h peer.Handler) {
 	}
 }
 
-// connect() connects two brokers. The caller holds the mutex. After releasing it, the caller must call the returned
+// connect connects two brokers. The caller holds the mutex. After releasing it, the caller must call the returned
 // functions, which notify both brokers.
 func (n *memoryNetwork) connect(a, b *memoryLinks) []func() {
 	if a.gone || b.gone || n.cuts[[2]wire.BrokerID{a.self.Broker, b.self.Broker}] || n.cuts[[2]wire.BrokerID{b.self.Broker, a.self.Broker}] || a.out[b.self.Broker] != nil {
@@ -106,7 +106,7 @@ func (n *memoryNetwork) connect(a, b *memoryLinks) []func() {
 	return ups
 }
 
-// carry() delivers the messages of one connection until the brokers are disconnected.
+// carry delivers the messages of one connection until the brokers are disconnected.
 func (p *memoryPair) carry(from peer.Identity, link int) {
 	for {
 		select {
@@ -137,7 +137,7 @@ func (p *memoryPair) reportRoom() {
 	}
 }
 
-// put() adds a message to the queue of a connection. If the queue is full, put() returns peer.ErrFull.
+// put adds a message to the queue of a connection. If the queue is full, put returns peer.ErrFull.
 func (p *memoryPair) put(link int, e wire.Envelope) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,7 +153,7 @@ func (p *memoryPair) put(link int, e wire.Envelope) error {
 	}
 }
 
-// lose() sets the function that decides which messages the network drops: those for which the function returns true. With
+// lose sets the function that decides which messages the network drops: those for which the function returns true. With
 // nil, the network drops none.
 func (n *memoryNetwork) lose(loses func(to wire.BrokerID, message any) bool) {
 	n.mu.Lock()
@@ -303,7 +303,7 @@ func (*memoryLinks) SetPeer(wire.BrokerID, wire.Incarnation, ...string) {}
 // ForgetPeer implements system.Links.
 func (*memoryLinks) ForgetPeer(wire.BrokerID) {}
 
-// leave() simulates the death of a broker's process: its connections break, and the other brokers are notified that this
+// leave simulates the death of a broker's process: its connections break, and the other brokers are notified that this
 // broker refuses new connections.
 func (n *memoryNetwork) leave(id wire.BrokerID) {
 	n.mu.Lock()
@@ -327,7 +327,7 @@ func (n *memoryNetwork) leave(id wire.BrokerID) {
 	}
 }
 
-// disconnect() disconnects two brokers. The caller holds the mutex. After releasing it, the caller must call the returned
+// disconnect disconnects two brokers. The caller holds the mutex. After releasing it, the caller must call the returned
 // functions, which notify both brokers.
 func (n *memoryNetwork) disconnect(a, b *memoryLinks) []func() {
 	if b == nil || a.out[b.self.Broker] == nil {
@@ -346,7 +346,7 @@ func (n *memoryNetwork) disconnect(a, b *memoryLinks) []func() {
 	return downs
 }
 
-// cut() disconnects two brokers until heal() is called.
+// cut disconnects two brokers until heal is called.
 func (n *memoryNetwork) cut(a, b wire.BrokerID) {
 	n.mu.Lock()
 	n.cuts[[2]wire.BrokerID{a, b}] = true
@@ -360,7 +360,7 @@ func (n *memoryNetwork) cut(a, b wire.BrokerID) {
 	}
 }
 
-// heal() connects two brokers again after cut().
+// heal connects two brokers again after cut.
 func (n *memoryNetwork) heal(a, b wire.BrokerID) {
 	n.mu.Lock()
 	delete(n.cuts, [2]wire.BrokerID{a, b})
@@ -375,7 +375,7 @@ func (n *memoryNetwork) heal(a, b wire.BrokerID) {
 	}
 }
 
-// end() waits for the goroutines of the network, and reports a busy loop. All brokers must have left.
+// end waits for the goroutines of the network, and reports a busy loop. All brokers must have left.
 func (n *memoryNetwork) end(t *testing.T) {
 	t.Helper()
 	n.mu.Lock()

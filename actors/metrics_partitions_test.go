@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// gathered() returns the values of all metrics. The keys are like "name label=value".
+// gathered returns the values of all metrics. The keys are like "name label=value".
 func gathered(t *testing.T, registry prometheus.Gatherer) map[string]float64 {
 	t.Helper()
 	families, err := registry.Gather()
@@ -46,7 +46,7 @@ func expectValues(t *testing.T, got, want map[string]float64) {
 	}
 }
 
-// scrape() returns the values of the metrics that Broker.Collector exports.
+// scrape returns the values of the metrics that Broker.Collector exports.
 func (c *testBroker) scrape() map[string]float64 {
 	c.t.Helper()
 	registry := prometheus.NewPedanticRegistry()
@@ -60,7 +60,7 @@ func (c *testBroker) expectScraped(want map[string]float64) {
 	expectValues(c.t, c.scrape(), want)
 }
 
-// appended() returns how many records and bytes the replicas on this broker have appended to a topic.
+// appended returns how many records and bytes the replicas on this broker have appended to a topic.
 func (c *testBroker) appended(topic string) (records, bytes int64) {
 	c.t.Helper()
 	for _, f := range c.Figures(c.t.Context()).Topics {
@@ -112,7 +112,7 @@ func TestTopicCountersNeverDecrease(t *testing.T) {
 		cl := startCluster(t, 2)
 		defer cl.end()
 		highest := make(map[wire.BrokerID]int64)
-		// check() fails the test if a broker's counter has decreased, or if the sum of all counters differs from the parameter "want".
+		// check fails the test if a broker's counter has decreased, or if the sum of all counters differs from the parameter "want".
 		// The parameter "after" names the last step, for the failure message.
 		check := func(after string, want int64) {
 			t.Helper()

@@ -21,7 +21,7 @@ func withObserver(t *testing.T, f func(t *testing.T, cl *cluster, observer, lear
 	})
 }
 
-// isolate() disconnects a broker from all other brokers except the listed ones.
+// isolate disconnects a broker from all other brokers except the listed ones.
 func (cl *cluster) isolate(id wire.BrokerID, except ...wire.BrokerID) {
 	for other := range cl.members {
 		if other != id && !slices.Contains(except, other) {

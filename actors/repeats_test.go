@@ -29,7 +29,7 @@ func TestRepeatedCommandSucceedsAfterALostReply(t *testing.T) {
 }
 
 // loseAnswers sends several commands. For each command, the network drops the first reply of the controller. Then
-// accident() is called with the controller.
+// accident is called with the controller.
 func loseAnswers(t *testing.T, accident func(controller *testBroker)) {
 	cl := startCluster(t, 4)
 	defer cl.end()
@@ -57,7 +57,7 @@ func loseAnswers(t *testing.T, accident func(controller *testBroker)) {
 		return false
 	}
 	cl.net.mu.Unlock()
-	// change calls ask() with a broker that is not the controller. The request in ask() must make this broker send a
+	// change calls ask with a broker that is not the controller. The request in ask must make this broker send a
 	// command of the given type to the controller.
 	change := func(command metadata.Command, ask func(b *testBroker) error) {
 		t.Helper()

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type busiest is a log handler that counts how often each warning or error is logged within a second.
+// busiest is a log handler that counts how often each warning or error is logged within a second.
 type busiest struct {
 	mu   sync.Mutex
 	last map[string][]time.Time // times in the last second, by message

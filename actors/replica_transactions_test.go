@@ -12,11 +12,11 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type answering is a transaction coordinator that gives each wire.AddPartitions request the same answer.
+// answering is a transaction coordinator that gives each wire.AddPartitions request the same answer.
 type answering struct {
 	mu      sync.Mutex
 	err     error
-	holds   bool // the answers wait until the test calls release()
+	holds   bool // the answers wait until the test calls release
 	asked   []*wire.AddPartitions
 	waiting []func()
 }
@@ -51,7 +51,7 @@ func (a *answering) release() {
 	}
 }
 
-// questions() waits until all actors have finished their work, and returns the number of requests that the coordinator got.
+// questions waits until all actors have finished their work, and returns the number of requests that the coordinator got.
 func (a *answering) questions() int {
 	synctest.Wait()
 	a.mu.Lock()
@@ -59,7 +59,7 @@ func (a *answering) questions() int {
 	return len(a.asked)
 }
 
-// transactional() returns a batch with n records that belongs to a transaction.
+// transactional returns a batch with n records that belongs to a transaction.
 func transactional(n int, of wire.ProducerIdentity, sequence wire.Sequence) []byte {
 	var b record.Builder
 	b.Reset(record.None, 0, true)
@@ -361,7 +361,7 @@ func TestOpenTransactionSurvivesRestart(t *testing.T) {
 	})
 }
 
-// transactions() returns a cluster with a topic of three replicas. All its brokers ask the given coordinator about
+// transactions returns a cluster with a topic of three replicas. All its brokers ask the given coordinator about
 // transactions.
 func transactions(t *testing.T, coordinator *answering) (*cluster, wire.TopicID) {
 	t.Helper()
@@ -523,7 +523,7 @@ func TestMarkerEndsTransactionWhoseFirstRecordsHaveExpired(t *testing.T) {
 	})
 }
 
-// keyed() returns a batch with one record of the given size. The record always has the same key.
+// keyed returns a batch with one record of the given size. The record always has the same key.
 func keyed(size int) []byte {
 	var b record.Builder
 	b.Append(time.Now().UnixMilli(), []byte("key"), make([]byte, size), nil)

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// topic() creates a topic with three replicas. It waits until every broker has the topic in its metadata image, and all
+// topic creates a topic with three replicas. It waits until every broker has the topic in its metadata image, and all
 // replicas are in sync.
 func (cl *cluster) topic(name string, partitions int32) wire.TopicID {
 	cl.t.Helper()
@@ -38,7 +38,7 @@ func (cl *cluster) inSync(id wire.TopicID, partitions int32, replicas int) {
 	})
 }
 
-// leader() waits until a partition has a leader, and returns the leader's broker.
+// leader waits until a partition has a leader, and returns the leader's broker.
 func (cl *cluster) leader(id wire.TopicID, partition int32) (leader *testBroker) {
 	cl.t.Helper()
 	cl.await("the partition has a leader", func() bool {

@@ -146,7 +146,7 @@ func TestDeadLettersWaitUntilTheTopicAcceptsThem(t *testing.T) {
 	})
 }
 
-// oldest() returns the age of the oldest record that the group has not processed.
+// oldest returns the age of the oldest record that the group has not processed.
 func (c *testBroker) oldest() time.Duration {
 	c.t.Helper()
 	all, err := c.Forwarder().ShareProgress(c.t.Context(), "workers")

@@ -15,17 +15,17 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type sharer is a member of a share group that reads the first partition of a topic.
+// sharer is a member of a share group that reads the first partition of a topic.
 type sharer struct {
 	t *testing.T
-	// broker() returns the broker with the given id, or any running broker if that one is down or the id is NoBroker.
+	// broker returns the broker with the given id, or any running broker if that one is down or the id is NoBroker.
 	broker func(wire.BrokerID) *testBroker
 	key    wire.ShareKey
 	member wire.MemberID
 	epoch  int32
 }
 
-// always() returns a function for joinShare. For every id, this function returns *c, the only broker of a cluster.
+// always returns a function for joinShare. For every id, this function returns *c, the only broker of a cluster.
 func always(c **testBroker) func(wire.BrokerID) *testBroker {
 	return func(wire.BrokerID) *testBroker { return *c }
 }
@@ -60,13 +60,13 @@ func joinShare(t *testing.T, group wire.GroupID, member wire.MemberID, broker fu
 	return s
 }
 
-// leader() returns the broker that leads the partition.
+// leader returns the broker that leads the partition.
 func (s *sharer) leader() *testBroker {
 	state, _ := s.broker(wire.NoBroker).View().Partition(s.key.Topic, s.key.Partition)
 	return s.broker(state.Leader)
 }
 
-// take() fetches at most the given number of records, and waits up to a minute for the first of them. It returns the
+// take fetches at most the given number of records, and waits up to a minute for the first of them. It returns the
 // offsets with their delivery counts.
 func (s *sharer) take(records int) map[wire.Offset]int16 {
 	s.t.Helper()

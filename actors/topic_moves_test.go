@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// move() reassigns the only partition of the topic orders to some brokers, and waits until all brokers know the
+// move reassigns the only partition of the topic orders to some brokers, and waits until all brokers know the
 // reassignment. It does not wait until the replicas are in sync.
 func (cl *cluster) move(to ...wire.BrokerID) {
 	cl.t.Helper()

@@ -31,7 +31,7 @@ func newTxnClient(t *testing.T, id string, version wire.TransactionVersion, brok
 	return p
 }
 
-// ask() returns the reply of the coordinator. If it gets only retriable errors for a minute, it returns the last one.
+// ask returns the reply of the coordinator. If it gets only retriable errors for a minute, it returns the last one.
 func (p *txnClient) ask(q wire.TransactionRequest) (wire.TransactionReply, error) {
 	p.t.Helper()
 	var last error
@@ -57,14 +57,14 @@ func (p *txnClient) mustAsk(q wire.TransactionRequest) wire.TransactionReply {
 	return reply
 }
 
-// become() makes the producer use the identity in a reply. In each epoch, the sequence numbers begin at 0.
+// become makes the producer use the identity in a reply. In each epoch, the sequence numbers begin at 0.
 func (p *txnClient) become(reply wire.TransactionReply) {
 	if next := reply.(*wire.TransactionProducer).Next; next != p.identity || p.sent == nil {
 		p.identity, p.sent = next, make(map[wire.TopicID]wire.Sequence)
 	}
 }
 
-// send() produces a record in the current transaction.
+// send produces a record in the current transaction.
 func (p *txnClient) send(topic string) {
 	p.t.Helper()
 	described, ok := p.broker().View().Topic(topic)

@@ -24,14 +24,14 @@ func (l *lockedLog) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// count() returns how often a text has been logged.
+// count returns how often a text has been logged.
 func (l *lockedLog) count(text string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Count(l.text.String(), text)
 }
 
-// logging() returns a lockedLog for the log output of all brokers in a test.
+// logging returns a lockedLog for the log output of all brokers in a test.
 func logging(t *testing.T) *lockedLog {
 	t.Helper()
 	logged, before := &lockedLog{}, clusterLog

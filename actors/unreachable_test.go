@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// standings() returns the state of each broker, in order of the ids.
+// standings returns the state of each broker, in order of the ids.
 func (c *testBroker) standings() (all []wire.BrokerStanding) {
 	described := c.DescribeCluster(c.t.Context())
 	for i := range described.Brokers {

@@ -9,14 +9,14 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 )
 
-// The type watcher is an actor that watches one actor of another broker. When the watched actor ends, the watcher passes the
+// watcher is an actor that watches one actor of another broker. When the watched actor ends, the watcher passes the
 // notification to the test.
 type watcher struct {
 	watched *actor.PID
 	reports chan *actor.Terminated
 }
 
-// The type unwatch makes a watcher stop watching.
+// unwatch makes a watcher stop watching.
 type unwatch struct{}
 
 func (w *watcher) Receive(ctx actor.Context) {
@@ -30,7 +30,7 @@ func (w *watcher) Receive(ctx actor.Context) {
 	}
 }
 
-// watch() starts a watcher on broker 1 for an actor of broker 2.
+// watch starts a watcher on broker 1 for an actor of broker 2.
 func (cl *cluster) watch(name string) (*watcher, *actor.PID) {
 	cl.t.Helper()
 	from := cl.members[1]
@@ -44,7 +44,7 @@ func (cl *cluster) watch(name string) (*watcher, *actor.PID) {
 	return w, pid
 }
 
-// expect() checks that the watcher has got exactly one notification, with this reason.
+// expect checks that the watcher has got exactly one notification, with this reason.
 func (w *watcher) expect(t *testing.T, why actor.TerminatedReason) {
 	t.Helper()
 	synctest.Wait()

@@ -64,7 +64,7 @@ type abortedIndex struct {
 	covers  wire.Offset          // end of the part of the segment that the checksum file describes, exclusive
 }
 
-// truncated() returns the index without the transactions whose markers lie at or above an offset.
+// truncated returns the index without the transactions whose markers lie at or above an offset.
 func (x *abortedIndex) truncated(end wire.Offset) *abortedIndex {
 	if x == nil {
 		return nil

@@ -123,8 +123,8 @@ func (l *Log) searchAborted(s *segment, from, end wire.Offset, found *[]wire.Abo
 	return complete, nil
 }
 
-// eachAbortedFrom calls visit() for the entries of an index file whose markers are at or above an offset, and for some
-// earlier entries, until visit() returns false. The file has n entries.
+// eachAbortedFrom calls visit for the entries of an index file whose markers are at or above an offset, and for some
+// earlier entries, until visit returns false. The file has n entries.
 func eachAbortedFrom(f io.ReaderAt, n int, from wire.Offset, visit func(AbortedTransaction) bool) error {
 	marker := func(b []byte) int64 { a, _ := parseAborted(b); return int64(a.Marker) }
 	window := windows.Get().(*[scanWindow]byte)

@@ -63,7 +63,7 @@ func (l *Log) checkAppend(n int) error {
 	return l.dir.admit(n)
 }
 
-// patch() sets the leader epoch and the base offset of each batch. The first batch begins at base. patch returns the
+// patch sets the leader epoch and the base offset of each batch. The first batch begins at base. patch returns the
 // offset after the last record, and the largest timestamp.
 func patch(batches []byte, base wire.Offset, epoch wire.LeaderEpoch) (next wire.Offset, largest int64, err error) {
 	next, largest = base, record.NoTimestamp
@@ -86,7 +86,7 @@ func patch(batches []byte, base wire.Offset, epoch wire.LeaderEpoch) (next wire.
 	}
 }
 
-// write() appends validated batches to the active segment, and makes them visible to readers.
+// write appends validated batches to the active segment, and makes them visible to readers.
 func (l *Log) write(cfg *LogConfig, batches []byte, next wire.Offset) error {
 	s := l.activeSegment()
 	if !s.created {

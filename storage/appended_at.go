@@ -32,13 +32,13 @@ const (
 	maxStampsBytes = 1 << 30
 )
 
-// The type stamp is one entry of an .appended file.
+// stamp is one entry of an .appended file.
 type stamp struct {
 	offset wire.Offset
 	millis int64
 }
 
-// The type stamps is the state of a segment's .appended file.
+// stamps is the state of a segment's .appended file.
 type stamps struct {
 	mu     sync.Mutex
 	loaded bool
@@ -150,7 +150,7 @@ func parseStamps(content []byte, base, below wire.Offset) (list []stamp) {
 	return list
 }
 
-// stamp() saves the time of an append to a segment, if the last entry is old enough. The appender's goroutine calls it.
+// stamp saves the time of an append to a segment, if the last entry is old enough. The appender's goroutine calls it.
 func (l *Log) stamp(s *segment, batches []byte) {
 	now := l.dir.cfg.Now().UnixMilli()
 	if since := now - l.stamped; s == l.stampedIn && since >= 0 && since < stampInterval.Milliseconds() {

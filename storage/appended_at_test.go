@@ -50,7 +50,7 @@ func (l *timedLog) append(t *testing.T, pause time.Duration) {
 	l.times = append(l.times, appended{base, l.EndOffset(), l.now})
 }
 
-// check() compares AppendedAt with the time of the append, for each offset.
+// check compares AppendedAt with the time of the append, for each offset.
 func (l *timedLog) check(t *testing.T) {
 	t.Helper()
 	for _, a := range l.times {

@@ -16,7 +16,7 @@ type partitionState struct {
 	lowering                     uint64 // number of the last lowering of these offsets, or 0; see noteLowering
 }
 
-// update() sets the offsets to the current ones of the log, if the log is open.
+// update sets the offsets to the current ones of the log, if the log is open.
 func (p *partitionState) update() {
 	if p.log != nil {
 		p.start, p.hw, p.cleaned = p.log.StartOffset(), p.log.watermark(), p.log.CleanedOffset()

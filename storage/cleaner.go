@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type cleaner compacts the logs in one log directory, if their topics have cleanup.policy=compact. It compacts one log
+// cleaner compacts the logs in one log directory, if their topics have cleanup.policy=compact. It compacts one log
 // at a time, and limits its rate so that producers do not have to wait for the disk. The log with the largest
 // dirty share comes first. The dirty share of a log is the fraction of its bytes that is not compacted yet (Kafka's dirty ratio).
 type cleaner struct {
@@ -83,7 +83,7 @@ func (c *cleaner) limitRate() func(bytes int64) bool {
 	}
 }
 
-// pass() compacts all logs that are due. No log is compacted again before all due logs had their turn.
+// pass compacts all logs that are due. No log is compacted again before all due logs had their turn.
 func (c *cleaner) pass(spend func(int64) bool) {
 	d := c.dir
 	for d.Err() == nil {
@@ -131,7 +131,7 @@ func (l *Log) compactionPostponed(now time.Time) bool {
 	return until == math.MaxInt64 || until > now.UnixMilli() && until-now.UnixMilli() <= longest
 }
 
-// due() returns the logs to compact now. The log with the largest dirty share comes first.
+// due returns the logs to compact now. The log with the largest dirty share comes first.
 func (c *cleaner) due(now time.Time) []*Log {
 	type dirtyLog struct {
 		log   *Log
@@ -168,7 +168,7 @@ func (d *Dir) compactedLogs() (logs []*Log) {
 	return logs
 }
 
-// dirty() returns the dirty share of the part of a log that may be compacted, and whether to compact the log now.
+// dirty returns the dirty share of the part of a log that may be compacted, and whether to compact the log now.
 //
 // Kafka: does not compact a log just to remove expired tombstones. Troupe also compacts a log for this reason: see
 // tombstonesDue.
@@ -203,7 +203,7 @@ func (l *Log) dirty(now time.Time) (share float64, due bool, err error) {
 	return share, due, err
 }
 
-// overdue() returns whether the first batch of a segment is older than max.compaction.lag.ms.
+// overdue returns whether the first batch of a segment is older than max.compaction.lag.ms.
 func (l *Log) overdue(s source, cfg *LogConfig, now time.Time) (bool, error) {
 	if cfg.MaxCompactionLag >= math.MaxInt64/2 {
 		return false, nil

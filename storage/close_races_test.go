@@ -178,7 +178,7 @@ type openHook struct {
 	hook atomic.Pointer[func(name string)]
 }
 
-// set() makes the file system call f for the files whose names have a suffix.
+// set makes the file system call f for the files whose names have a suffix.
 func (h *openHook) set(suffix string, f func()) {
 	hook := func(name string) {
 		if strings.HasSuffix(name, suffix) {

@@ -60,7 +60,7 @@ type compaction struct {
 	last       *lastBatches         // batches that recovery needs to rebuild the producers; nil if they are unknown
 	outcomes   outcomes             // how the transactions have ended
 	horizon    int64                // latest expiry of a tombstone or marker that stays, ms
-	// The field "emptied" is set if a batch of a committed transaction has lost all its records. A later compaction may then remove
+	// emptied is set if a batch of a committed transaction has lost all its records. A later compaction may then remove
 	// the marker, too.
 	emptied       bool
 	removedMarker wire.Offset // highest offset of a marker that was not copied to the new segment; NoOffset if there is none
@@ -85,7 +85,7 @@ var (
 	errNoRoom  = errors.New("not enough free space for a compacted segment")
 )
 
-// The type source is a segment that is being compacted.
+// source is a segment that is being compacted.
 type source struct {
 	*segment
 	size          int64
@@ -93,7 +93,7 @@ type source struct {
 	transactional bool        // the segment has a batch of a transaction
 }
 
-// compactable() returns the segments at the beginning of the log that may be compacted, and the offset where the last of
+// compactable returns the segments at the beginning of the log that may be compacted, and the offset where the last of
 // them ends.
 func (l *Log) compactable(now time.Time) (sources []source, limit wire.Offset, err error) {
 	cfg := l.config.Load()
@@ -146,9 +146,9 @@ func (l *Log) SetStableOffset(offset wire.Offset) { l.stable.Store(int64(offset)
 // CleanedOffset returns the offset below which no key has more than one record.
 func (l *Log) CleanedOffset() wire.Offset { return wire.Offset(l.cleaned.Load()) }
 
-// compact() compacts the part of the log that may be compacted. maxBytes limits the memory for keys. The compaction calls
-// spend() with the number of bytes that it has read or is about to write. If the compaction is too fast, spend() sleeps. If the
-// compaction must stop, spend() returns false.
+// compact compacts the part of the log that may be compacted. maxBytes limits the memory for keys. The compaction calls
+// spend with the number of bytes that it has read or is about to write. If the compaction is too fast, spend sleeps. If the
+// compaction must stop, spend returns false.
 func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) error {
 	start, generation := l.StartOffset(), l.Generation() // read these values first, to notice any later change
 	sources, limit, err := l.compactable(now)
@@ -186,7 +186,7 @@ func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) err
 	return nil
 }
 
-// rounds() calls round() until all dirty records have been compared with all later ones.
+// rounds calls round until all dirty records have been compared with all later ones.
 func (c *compaction) rounds(sources []source, maxBytes int64) error {
 	for top := c.limit; ; {
 		keyedFrom, err := c.round(sources, top, maxBytes)
@@ -204,7 +204,7 @@ func (c *compaction) rounds(sources []source, maxBytes int64) error {
 	}
 }
 
-// pace() calls spend() with the number of bytes that were read or will be written. It returns an error if the compaction
+// pace calls spend with the number of bytes that were read or will be written. It returns an error if the compaction
 // must end.
 func (c *compaction) pace(bytes int64) error {
 	if c.log.closed.Load() || c.log.wasTruncated(c.generation) {
@@ -228,7 +228,7 @@ func (l *Log) noteCleaned(limit wire.Offset, generation uint64) {
 	}
 }
 
-// round() compacts all segments once, with a new set of keys. Earlier rounds have finished the records at or above the
+// round compacts all segments once, with a new set of keys. Earlier rounds have finished the records at or above the
 // offset top. At the end of this round, the set has the keys of all records from the returned offset up to top.
 func (c *compaction) round(sources []source, top wire.Offset, maxBytes int64) (keyedFrom wire.Offset, err error) {
 	keys, err := c.count(sources, top)
@@ -246,7 +246,7 @@ func (c *compaction) round(sources []source, top wire.Offset, maxBytes int64) (k
 	return keyedFrom, nil
 }
 
-// count() returns the number of records in the segments that overlap the range from the cleaned offset up to the offset
+// count returns the number of records in the segments that overlap the range from the cleaned offset up to the offset
 // top. The set of keys needs room for at most this many keys.
 func (c *compaction) count(sources []source, top wire.Offset) (records int64, err error) {
 	for _, s := range sources {
@@ -287,8 +287,8 @@ func (c *compaction) countSegment(s source) (records int64, err error) {
 	return records, nil
 }
 
-// expect() returns an error if a batch belongs to a transaction, but the log did not know that the segment has such
-// batches. That happens if the segment's index of aborted transactions was deleted. Then expect() also informs the log, so that
+// expect returns an error if a batch belongs to a transaction, but the log did not know that the segment has such
+// batches. That happens if the segment's index of aborted transactions was deleted. Then expect also informs the log, so that
 // the next compaction finds out how the transactions in this segment have ended.
 func (c *compaction) expect(s *source, h *record.Header) error {
 	if s.transactional || !ofTransaction(h) {
@@ -298,7 +298,7 @@ func (c *compaction) expect(s *source, h *record.Header) error {
 	return errChanged
 }
 
-// groups() divides the segments into groups. Each group is merged into one segment.
+// groups divides the segments into groups. Each group is merged into one segment.
 func groups(sources []source, segmentBytes int64) (all [][]source) {
 	begin, size := 0, int64(0)
 	for i, s := range sources {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type output is the new segment that compaction writes for a group of segments. Its file has a temporary name until it
+// output is the new segment that compaction writes for a group of segments. Its file has a temporary name until it
 // replaces the files of the group.
 type output struct {
 	log     *Log
@@ -23,7 +23,7 @@ type output struct {
 // writeBytes is the size of one write to the new file.
 const writeBytes = 1 << 20
 
-// copy() creates a new file with the records that stay, and syncs it. The result "changed" is false if the group has only one
+// copy creates a new file with the records that stay, and syncs it. The result "changed" is false if the group has only one
 // segment and the new file would equal this segment.
 func (c *compaction) copy(group []source, marked []marks, top, keyedFrom wire.Offset) (o *output, changed bool, err error) {
 	first, last := group[0], group[len(group)-1]
@@ -184,7 +184,7 @@ func (c *compaction) putRewritten(o *output, batch []byte) error {
 	return c.put(o, &h, batch)
 }
 
-// rewrite() builds a new batch from the one in c.reader, with only the records that stay.
+// rewrite builds a new batch from the one in c.reader, with only the records that stay.
 func (c *compaction) rewrite(b *locatedBatch, rule *keepRule, horizon int64) {
 	c.rewriter.Reset(b.Header, horizon)
 	c.reader.Rewind()
@@ -195,7 +195,7 @@ func (c *compaction) rewrite(b *locatedBatch, rule *keepRule, horizon int64) {
 	}
 }
 
-// put() adds a batch to the output.
+// put adds a batch to the output.
 func (c *compaction) put(o *output, h *record.Header, batch []byte) error {
 	s := o.segment
 	if s.size+int64(len(batch)) > math.MaxInt32 {
@@ -213,7 +213,7 @@ func (c *compaction) put(o *output, h *record.Header, batch []byte) error {
 	return c.flush(o)
 }
 
-// flush() writes the buffer to the new file.
+// flush writes the buffer to the new file.
 func (c *compaction) flush(o *output) error {
 	n := int64(len(c.buffer))
 	if n == 0 {
@@ -228,7 +228,7 @@ func (c *compaction) flush(o *output) error {
 	return c.fatal(err)
 }
 
-// fatal() takes the directory offline after a failed write or sync, unless the error is temporary.
+// fatal takes the directory offline after a failed write or sync, unless the error is temporary.
 func (c *compaction) fatal(err error) error {
 	if err == nil || isTemporary(err) || c.log.closed.Load() {
 		return err
@@ -236,7 +236,7 @@ func (c *compaction) fatal(err error) error {
 	return c.offline(err)
 }
 
-// offline() takes the directory offline, unless the log was deleted meanwhile.
+// offline takes the directory offline, unless the log was deleted meanwhile.
 func (c *compaction) offline(err error) error {
 	if err == nil || c.log.closed.Load() {
 		return err
@@ -246,7 +246,7 @@ func (c *compaction) offline(err error) error {
 	return err
 }
 
-// discard() removes the new file if it has not replaced the group.
+// discard removes the new file if it has not replaced the group.
 func (o *output) discard() {
 	if o.file == nil {
 		return

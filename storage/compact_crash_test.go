@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type keyed is the expected state of a compacted log.
+// keyed is the expected state of a compacted log.
 type keyed struct {
 	records []keyedRecord // all records that the test tried to append
 	flushed wire.Offset   // end of the records that were reported durable
@@ -72,7 +72,7 @@ func openWithEightyRecords(t *testing.T, fsys storage.FS, k *keyed) *keyedSessio
 	return s
 }
 
-// put() appends n batches of two records. The records have few different keys, and their values contain their offsets.
+// put appends n batches of two records. The records have few different keys, and their values contain their offsets.
 func (s *keyedSession) put(n int, epoch wire.LeaderEpoch) error {
 	for range n {
 		base := s.log.EndOffset()
@@ -95,7 +95,7 @@ func (s *keyedSession) put(n int, epoch wire.LeaderEpoch) error {
 	return nil
 }
 
-// commit() makes all records durable and committed, and writes the checkpoints.
+// commit makes all records durable and committed, and writes the checkpoints.
 func (s *keyedSession) commit() error {
 	if err := awaitSync(s.log, s.synced, &s.k.flushed); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (k *keyed) check(t *testing.T, fsys storage.FS, boot string) {
 	k.find(t, fsys, boot)
 }
 
-// find() opens the log after a crash, and returns its batches. It expects that the log still has the last record of each
+// find opens the log after a crash, and returns its batches. It expects that the log still has the last record of each
 // key, and that new records can be appended and compacted.
 func (k *keyed) find(t *testing.T, fsys storage.FS, boot string) []foundBatch {
 	t.Helper()
@@ -234,7 +234,7 @@ func (k *keyed) clone() *keyed {
 	return &c
 }
 
-// below() returns the batches below an offset.
+// below returns the batches below an offset.
 func below(list []foundBatch, offset wire.Offset) string {
 	var b bytes.Buffer
 	for _, f := range list {

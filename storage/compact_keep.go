@@ -40,7 +40,7 @@ func (c *compaction) countKept(b *locatedBatch, rule *keepRule) (kept int32, tom
 	return kept, tombstones
 }
 
-// keeps() returns whether the current record stays. The parameter "index" is the number of earlier records in the segment.
+// keeps returns whether the current record stays. The parameter "index" is the number of earlier records in the segment.
 func (c *compaction) keeps(b *locatedBatch, rule *keepRule, index int64) bool {
 	switch offset := c.record.Offset; {
 	case offset >= rule.top:

@@ -41,7 +41,7 @@ const (
 	slotLoad = 9
 )
 
-// The type fingerprint represents a key in a keySet. The zero fingerprint marks a free slot.
+// fingerprint represents a key in a keySet. The zero fingerprint marks a free slot.
 type fingerprint struct {
 	high uint64
 	low  uint32
@@ -59,7 +59,7 @@ func newKeySet(keys int64, maxBytes int64) *keySet {
 	return s
 }
 
-// of() returns the fingerprint of a key.
+// of returns the fingerprint of a key.
 func (s *keySet) of(key []byte) fingerprint {
 	s.digest.Reset()
 	_, _ = s.digest.Write(s.salt[:])
@@ -72,7 +72,7 @@ func (s *keySet) of(key []byte) fingerprint {
 	return f
 }
 
-// find() returns the position of a key's slot. If the key is not found, the position is that of the free slot where add()
+// find returns the position of a key's slot. If the key is not found, the position is that of the free slot where add
 // would store the key. At least one slot is always free.
 func (s *keySet) find(f fingerprint) (at uint64, found bool) {
 	// Scale the 32 bits to the number of slots without a division.
@@ -91,16 +91,16 @@ func (s *keySet) find(f fingerprint) (at uint64, found bool) {
 	}
 }
 
-// has() returns whether the key is in the set.
+// has returns whether the key is in the set.
 func (s *keySet) has(f fingerprint) bool {
 	_, found := s.find(f)
 	return found
 }
 
-// full() returns whether the set cannot take another key.
+// full returns whether the set cannot take another key.
 func (s *keySet) full() bool { return s.n >= s.limit }
 
-// add() stores a key, and returns whether it is new. The set must not be full.
+// add stores a key, and returns whether it is new. The set must not be full.
 func (s *keySet) add(f fingerprint) bool {
 	at, found := s.find(f)
 	if found {

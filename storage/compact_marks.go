@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type marks has a bit for each record of a segment, in order. The bit is set if the record is the last one of its key.
+// marks has a bit for each record of a segment, in order. The bit is set if the record is the last one of its key.
 type marks struct {
 	bits []uint64
 }
@@ -28,7 +28,7 @@ const (
 	// maxMarks limits the marks of a segment to 64 MiB of memory. Segments have fewer records, unless a producer
 	// exceeds the limit on purpose.
 	maxMarks = 512 << 20
-	// markStretch is the number of bytes that mark() reads at a time. It reads a segment from the end to the beginning.
+	// markStretch is the number of bytes that mark reads at a time. It reads a segment from the end to the beginning.
 	markStretch = 1 << 20
 	// markWindow is the number of key fingerprints from one batch that are in memory at a time.
 	markWindow = 32 << 10
@@ -43,8 +43,8 @@ type locatedBatch struct {
 	first    int64
 }
 
-// mark() reads the records of a segment whose offsets are in the range [floor, top), newest first. It marks
-// each record whose key is not in the set c.keys yet, and adds the key to the set. When the set is full, mark()
+// mark reads the records of a segment whose offsets are in the range [floor, top), newest first. It marks
+// each record whose key is not in the set c.keys yet, and adds the key to the set. When the set is full, mark
 // stops and returns the offset that it has reached. Otherwise it returns the parameter "floor". It marks nothing below the
 // returned offset.
 func (c *compaction) mark(s *segment, size int64, top, floor wire.Offset) (m marks, keyedFrom wire.Offset, err error) {
@@ -75,18 +75,18 @@ func (c *compaction) mark(s *segment, size int64, top, floor wire.Offset) (m mar
 	return m, floor, nil
 }
 
-// supersedes() returns whether the records of a batch replace earlier ones with the same keys.
+// supersedes returns whether the records of a batch replace earlier ones with the same keys.
 func (c *compaction) supersedes(h *record.Header) bool {
 	return h.Count > 0 && !h.Control() && !c.outcomes.hasAborted(h)
 }
 
-// markStart is a position in a segment from which mark() reads about markStretch bytes.
+// markStart is a position in a segment from which mark reads about markStretch bytes.
 type markStart struct {
 	position, first int64
 	offset          wire.Offset // first offset after the previous batch
 }
 
-// stretches() returns the positions from which mark() reads a segment, in ascending order. mark() begins with the last of
+// stretches returns the positions from which mark reads a segment, in ascending order. mark begins with the last of
 // them.
 func (c *compaction) stretches(f *openFile, s *segment, size int64, floor wire.Offset) ([]markStart, error) {
 	w := c.log.walk(f, s, size, scanWindow)
@@ -111,7 +111,7 @@ func (c *compaction) stretches(f *openFile, s *segment, size int64, floor wire.O
 	}
 }
 
-// batches() returns the batches that begin in the first markStretch bytes after start.position.
+// batches returns the batches that begin in the first markStretch bytes after start.position.
 func (c *compaction) batches(f *openFile, s *segment, size int64, start markStart, list []locatedBatch) ([]locatedBatch, error) {
 	w := c.log.walk(f, s, size, scanWindow)
 	defer w.close()
@@ -131,7 +131,7 @@ func (c *compaction) batches(f *openFile, s *segment, size int64, start markStar
 	return list, nil
 }
 
-// open() prepares c.reader to read the records of a batch. It waits until there is memory to decompress them.
+// open prepares c.reader to read the records of a batch. It waits until there is memory to decompress them.
 func (c *compaction) open(batch []byte, b *locatedBatch) (work wire.Claim, err error) {
 	if b.Codec() != record.None {
 		var ok bool
@@ -190,7 +190,7 @@ type markCandidate struct {
 	index  int64
 }
 
-// fingerprints() fills c.window with the fingerprints of keys from the batch in c.reader. It takes only records with an
+// fingerprints fills c.window with the fingerprints of keys from the batch in c.reader. It takes only records with an
 // index in the range [low, high), and an offset in the range [floor, top).
 func (c *compaction) fingerprints(low, high int64, top, floor wire.Offset) error {
 	c.window = c.window[:0]

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// follow() copies the missing batches from the leader's log to the follower's.
+// follow copies the missing batches from the leader's log to the follower's.
 func follow(t *testing.T, leader, follower *Log, maxBytes int) {
 	t.Helper()
 	for follower.EndOffset() < leader.EndOffset() {

@@ -46,7 +46,7 @@ func parseSwap(name string) (base, next wire.Offset, ok bool) {
 	return base, next, ok && base < next
 }
 
-// swap() replaces the group with the new segment.
+// swap replaces the group with the new segment.
 func (c *compaction) swap(group []source, o *output) error {
 	l := c.log
 	l.dir.keeper.ticking.Lock()
@@ -135,7 +135,7 @@ func (l *Log) indexOfGroup(group []source) int {
 	return at
 }
 
-// publish() makes the new segment visible to readers. It returns false if one of the old segments has been removed. The caller holds
+// publish makes the new segment visible to readers. It returns false if one of the old segments has been removed. The caller holds
 // the mutexes l.reshaping and l.indexing, so that the old segments' indexes are not in use.
 func (l *Log) publish(group []source, made *segment) bool {
 	var files []*openFile

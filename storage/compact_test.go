@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type kept is a record as it was appended, or as a consumer reads it.
+// kept is a record as it was appended, or as a consumer reads it.
 type kept struct {
 	offset     wire.Offset
 	key, value string
@@ -55,7 +55,7 @@ func openKeyedLog(t testing.TB, path string, fsys FS, cfg LogConfig) *keyedLog {
 	return k
 }
 
-// put() appends a batch; "key=value" is a record, "key" a tombstone, "=value" a record without a key.
+// put appends a batch; "key=value" is a record, "key" a tombstone, "=value" a record without a key.
 func (k *keyedLog) put(records ...string) {
 	k.t.Helper()
 	var b record.Builder
@@ -106,7 +106,7 @@ func (k *keyedLog) clean(memory int64) {
 	}
 }
 
-// read() returns all records as a consumer gets them.
+// read returns all records as a consumer gets them.
 func (k *keyedLog) read() (list []kept) {
 	k.t.Helper()
 	for rest := readAll(k.t, k.Log, 700); len(rest) > 0; {
@@ -129,7 +129,7 @@ func (k *keyedLog) read() (list []kept) {
 	return list
 }
 
-// check() compares the records in the log with those that were appended.
+// check compares the records in the log with those that were appended.
 func (k *keyedLog) check() {
 	k.t.Helper()
 	got := k.read()
@@ -183,7 +183,7 @@ func (k *keyedLog) check() {
 	}
 }
 
-// checkpointed() returns the recovery point. Compaction must not change records above it.
+// checkpointed returns the recovery point. Compaction must not change records above it.
 func (k *keyedLog) checkpointed() wire.Offset { return k.dir.recoveryPoint(k.Log) }
 
 func TestCompactionKeepsLastRecordOfEachKey(t *testing.T) {
@@ -294,7 +294,7 @@ func TestCompactionKeepsLastValuesOfRandomLogs(t *testing.T) {
 	}
 }
 
-// randomRecords returns the records of one batch, in the format of put().
+// randomRecords returns the records of one batch, in the format of put.
 func randomRecords(rng *rand.Rand, keys int) (list []string) {
 	for range 1 + rng.IntN(6) {
 		key := fmt.Sprintf("k%d", rng.IntN(keys))

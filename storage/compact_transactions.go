@@ -26,7 +26,7 @@ import (
 // transaction. Therefore the marker and its entry in the index of aborted transactions stay, until a later compaction finds no record
 // of the transaction.
 
-// The type outcomes has the outcome of each transaction with records or markers in the part of the log that is compacted.
+// outcomes has the outcome of each transaction with records or markers in the part of the log that is compacted.
 type outcomes struct {
 	// Each producer's aborted transactions with records, in the order of their markers.
 	aborted map[wire.ProducerID][]AbortedTransaction
@@ -175,7 +175,7 @@ type lastBatches struct {
 	markers map[wire.ProducerID]bool // producers without a batch in the snapshot; recovery needs their last marker
 }
 
-// needed() returns whether a batch must stay for the data in its header, even without records.
+// needed returns whether a batch must stay for the data in its header, even without records.
 func (c *compaction) needed(h *record.Header) bool {
 	switch {
 	case c.epochs[h.BaseOffset]:

@@ -37,7 +37,7 @@ func (l *transactionalLog) compactAll(after time.Duration) {
 	}
 }
 
-// remaining() returns the records and markers that are left in the log. "5:A" is an abort marker at offset 5, "6:C" a
+// remaining returns the records and markers that are left in the log. "5:A" is an abort marker at offset 5, "6:C" a
 // commit marker at offset 6, and "7:a=1" a record at offset 7 with key a and value 1.
 func (l *transactionalLog) remaining() (list []string) {
 	l.t.Helper()

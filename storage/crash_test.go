@@ -34,7 +34,7 @@ func dirConfig(boot string) storage.DirConfig {
 
 func nopLogger() *slog.Logger { return slog.New(slog.DiscardHandler) }
 
-// The type history is the expected state of a log: the batches that a test tried to append, and what the log has reported
+// history is the expected state of a log: the batches that a test tried to append, and what the log has reported
 // about them.
 type history struct {
 	batches   []entry
@@ -47,7 +47,7 @@ type history struct {
 	salvage   bool        // open the log with LogConfig.Salvage, which truncates a damaged log instead of returning an error
 }
 
-// digest() returns a checksum of the batches below an offset. The test stores it as the timestamp in each producer
+// digest returns a checksum of the batches below an offset. The test stores it as the timestamp in each producer
 // snapshot. checkProducers can then verify that the snapshot matches the log.
 func (h *history) digest(end wire.Offset) int64 {
 	sum := crc32.NewIEEE()
@@ -59,7 +59,7 @@ func (h *history) digest(end wire.Offset) int64 {
 	return int64(sum.Sum32())
 }
 
-// accept() updates the history with the state that a crash left, so that the log can be used further.
+// accept updates the history with the state that a crash left, so that the log can be used further.
 func (h *history) accept(l *storage.Log) {
 	end := l.EndOffset()
 	h.batches = slices.DeleteFunc(h.batches, func(e entry) bool { return e.base >= end || l.StartOffset() == end })
@@ -72,7 +72,7 @@ type entry struct {
 	bytes      []byte
 }
 
-// The type session is an open log with its history.
+// session is an open log with its history.
 type session struct {
 	h         *history
 	dir       *storage.Dir
@@ -104,7 +104,7 @@ func openSession(fsys storage.FS, boot string, h *history) (*session, error) {
 	return s, nil
 }
 
-// append() tries to append a batch whose size and content depend on its offset.
+// append tries to append a batch whose size and content depend on its offset.
 func (s *session) append(epoch wire.LeaderEpoch) error {
 	base := s.log.EndOffset()
 	var b record.Builder
@@ -131,7 +131,7 @@ func (s *session) append(epoch wire.LeaderEpoch) error {
 	return nil
 }
 
-// sync() waits until the whole log is reported durable.
+// sync waits until the whole log is reported durable.
 func (s *session) sync() error {
 	return awaitSync(s.log, s.synced, &s.h.flushed)
 }
@@ -159,7 +159,7 @@ func (s *session) appendMany(n int, epoch wire.LeaderEpoch) error {
 	return nil
 }
 
-// appending() returns a function that calls appendMany, as an argument for steps().
+// appending returns a function that calls appendMany, as an argument for steps.
 func (s *session) appending(n int, epoch wire.LeaderEpoch) func() error {
 	return func() error { return s.appendMany(n, epoch) }
 }
@@ -182,7 +182,7 @@ func (s *session) advance(to wire.Offset) error {
 	return s.log.AdvanceStart(to)
 }
 
-// withSession opens the log, calls use(), and closes the log.
+// withSession opens the log, calls use, and closes the log.
 func withSession(fsys storage.FS, h *history, use func(*session) error) error {
 	s, err := openSession(fsys, "boot-1", h)
 	if err != nil {
@@ -195,7 +195,7 @@ func withSession(fsys storage.FS, h *history, use func(*session) error) error {
 	return s.close()
 }
 
-// steps() calls the functions in order until one fails.
+// steps calls the functions in order until one fails.
 func steps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -205,7 +205,7 @@ func steps(steps ...func() error) error {
 	return nil
 }
 
-// script() uses a log in two sessions, with several segments, epochs and checkpoints, a move of the log start, and a
+// script uses a log in two sessions, with several segments, epochs and checkpoints, a move of the log start, and a
 // clean close.
 func script(fsys storage.FS, h *history) error {
 	err := withSession(fsys, h, func(s *session) error {
@@ -222,7 +222,7 @@ func script(fsys storage.FS, h *history) error {
 	return err
 }
 
-// check() opens the log after a crash and compares it with the history. Then it appends a batch, since the log must still
+// check opens the log after a crash and compares it with the history. Then it appends a batch, since the log must still
 // be usable.
 func (h *history) check(t *testing.T, fsys storage.FS, boot string) {
 	t.Helper()
@@ -303,7 +303,7 @@ func readBack(t *testing.T, l *storage.Log) (all []byte) {
 	return all
 }
 
-// eachBatch calls do() for each batch of a log.
+// eachBatch calls do for each batch of a log.
 func eachBatch(t *testing.T, l *storage.Log, do func(h record.Header, batch []byte)) {
 	t.Helper()
 	for from := l.StartOffset(); from < l.EndOffset(); {

@@ -20,7 +20,7 @@ import (
 // remove all records from the first damage on, and copy them from the leader again. In a compacted log, the broker also replaces
 // the records before the damage in this way. See refill.go.
 
-// corruption() returns the error for damaged bytes. It counts and logs the damage once for each position.
+// corruption returns the error for damaged bytes. It counts and logs the damage once for each position.
 func (l *Log) corruption(s *segment, position int64, offset wire.Offset, reason error) error {
 	if position >= s.truncatedAt.Load() {
 		return l.errTruncating()
@@ -32,7 +32,7 @@ func (l *Log) corruption(s *segment, position int64, offset wire.Offset, reason 
 	l.damageDirty = l.damageDirty || first
 	l.mu.Unlock()
 	if first {
-		// track() makes the keeper, a background goroutine, save the positions of the damage. While OpenLog still runs, track()
+		// track makes the keeper, a background goroutine, save the positions of the damage. While OpenLog still runs, track
 		// is not needed here, because OpenLog calls it later.
 		if l.opened.Load() {
 			l.dir.track(l)
@@ -79,7 +79,7 @@ func (d *damageLog) add(p damagePosition, offset wire.Offset) bool {
 	return true
 }
 
-// dropDamage removes from the known damage each position for which removed() returns true. The caller holds l.mu.
+// dropDamage removes from the known damage each position for which removed returns true. The caller holds l.mu.
 func (l *Log) dropDamage(removed func(p damagePosition, offset wire.Offset) bool) {
 	before := len(l.damage)
 	maps.DeleteFunc(l.damage, removed)

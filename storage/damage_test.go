@@ -74,7 +74,7 @@ func openTrustedLog(t *testing.T, tune func(*storage.DirConfig)) *trustedLog {
 	return w
 }
 
-// first() returns the first batch of a segment.
+// first returns the first batch of a segment.
 func (w *trustedLog) first(name string) entry {
 	w.t.Helper()
 	base := baseOfFile(w.t, name)

@@ -80,7 +80,7 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 	return nil
 }
 
-// leftovers() lists what an earlier process has left behind: the directories of deleted logs, and temporary files.
+// leftovers lists what an earlier process has left behind: the directories of deleted logs, and temporary files.
 func (d *Dir) leftovers() []string {
 	entries, err := d.fsys.ReadDir(d.path)
 	if err != nil {

@@ -124,7 +124,7 @@ func (errInUse) Error() string {
 
 func (errInUse) Unwrap() error { return syscall.EWOULDBLOCK }
 
-// load() reads meta.json and the checkpoints. In a new directory it creates meta.json.
+// load reads meta.json and the checkpoints. In a new directory it creates meta.json.
 func (d *Dir) load() error {
 	names, err := d.partitionNames()
 	if err != nil {
@@ -272,7 +272,7 @@ func (d *Dir) errOffline() error {
 // Writable returns whether the volume has enough free space for appends.
 func (d *Dir) Writable() bool { return !d.full.Load() }
 
-// admit() returns an error if the directory does not accept an append of n bytes. Otherwise it counts these bytes, and wakes
+// admit returns an error if the directory does not accept an append of n bytes. Otherwise it counts these bytes, and wakes
 // the keeper from time to time to check the free space.
 func (d *Dir) admit(n int) error {
 	if d.Err() != nil {
@@ -305,7 +305,7 @@ func (d *Dir) Usage() (total, free int64) {
 	return total, free
 }
 
-// track() adds a log to the keeper's list of logs to checkpoint.
+// track adds a log to the keeper's list of logs to checkpoint.
 func (d *Dir) track(l *Log) {
 	if l.tracked.Load() || l.tracked.Swap(true) {
 		return
@@ -315,7 +315,7 @@ func (d *Dir) track(l *Log) {
 	d.keeper.mu.Unlock()
 }
 
-// sleep() returns true after a pause, or false as soon as the directory is being closed.
+// sleep returns true after a pause, or false as soon as the directory is being closed.
 func (d *Dir) sleep(pause time.Duration) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()

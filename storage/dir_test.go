@@ -435,14 +435,14 @@ func memoryDir(t testing.TB) string {
 			t.Errorf("the temporary directory cannot be removed: %v", err)
 		}
 	})
-	path := filepath.Join(parent, "001") // has a parent of its own, like the result of t.TempDir; crashed() relies on this
+	path := filepath.Join(parent, "001") // has a parent of its own, like the result of t.TempDir; crashed relies on this
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-// heap() returns the bytes of live objects. It runs the garbage collector twice, since only the second run empties each
+// heap returns the bytes of live objects. It runs the garbage collector twice, since only the second run empties each
 // sync.Pool.
 func heap() int64 {
 	runtime.GC()

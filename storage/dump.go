@@ -92,17 +92,17 @@ func MarkerKind(m *record.Marker) string {
 
 // DumpOptions select what Dump returns.
 type DumpOptions struct {
-	Records bool // decompress each batch; its records are valid until visit() returns
+	Records bool // decompress each batch; its records are valid until visit returns
 }
 
-// Dump calls visit() for each item in a file of a log, in all files of a partition's directory, or in a whole log
+// Dump calls visit for each item in a file of a log, in all files of a partition's directory, or in a whole log
 // directory. It writes nothing, and may run while a broker uses the directory. An invalid item has its Damage set. Dump
-// returns the error of visit(), or an error if a file cannot be read at all.
+// returns the error of visit, or an error if a file cannot be read at all.
 func Dump(fsys FS, path string, opts DumpOptions, visit func(Dumped) error) error {
 	return eachLogFile(fsys, path, func(name string) error { return dumpFile(fsys, name, opts, visit) })
 }
 
-// eachLogFile calls fn() for a file, or for each log file in a directory.
+// eachLogFile calls fn for a file, or for each log file in a directory.
 func eachLogFile(fsys FS, path string, fn func(name string) error) error {
 	info, err := fsys.Stat(path)
 	if err != nil {
@@ -194,7 +194,7 @@ func swapsIn(entries []fs.DirEntry) (ranges []offsetRange) {
 
 type offsetRange struct{ from, to wire.Offset }
 
-// swapped() returns whether a file belongs to a segment that compaction has replaced.
+// swapped returns whether a file belongs to a segment that compaction has replaced.
 func swapped(name string, swaps []offsetRange) bool {
 	suffix := filepath.Ext(name)
 	base, ok := parseOffsetFile(name, suffix)

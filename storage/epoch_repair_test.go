@@ -37,7 +37,7 @@ var epochLayouts = map[string]func(i int) wire.LeaderEpoch{
 	"an epoch for each batch": func(i int) wire.LeaderEpoch { return wire.LeaderEpoch(6 + i*4) },
 }
 
-// The type place is the place of a batch in the files of a log.
+// place is the place of a batch in the files of a log.
 type place struct {
 	file     string
 	position int64

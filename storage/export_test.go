@@ -21,8 +21,8 @@ func (l *Log) Segments() int {
 // Clean immediately compacts all logs that are due. Otherwise the cleaner, a goroutine, compacts them at intervals.
 func (d *Dir) Clean() { d.cleaner.pass(func(int64) bool { return true }) }
 
-// CleanWith does the same as Clean, but limits the memory for the set of keys. The cleaner calls goOn() again and again, and
-// stops when goOn() returns false.
+// CleanWith does the same as Clean, but limits the memory for the set of keys. The cleaner calls goOn again and again, and
+// stops when goOn returns false.
 func (d *Dir) CleanWith(memory int64, goOn func() bool) {
 	d.SetCleaning(Cleaning{Memory: memory})
 	d.cleaner.pass(func(int64) bool { return goOn() })

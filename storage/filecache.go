@@ -44,7 +44,7 @@ var _ wire.RecordFile = (*openFile)(nil)
 // fileSlot holds a file of a segment, such as the .log file, while the file is in the cache.
 type fileSlot struct{ file atomic.Pointer[openFile] }
 
-// acquire() returns the slot's file with a new reference, or nil if the file is not open. It takes no lock.
+// acquire returns the slot's file with a new reference, or nil if the file is not open. It takes no lock.
 func (slot *fileSlot) acquire() *openFile {
 	f := slot.file.Load()
 	if f == nil || !f.tryRetain() {
@@ -56,7 +56,7 @@ func (slot *fileSlot) acquire() *openFile {
 	return f
 }
 
-// open() opens the slot's file and adds it to the cache. The caller gets a reference.
+// open opens the slot's file and adds it to the cache. The caller gets a reference.
 func (c *fileCache) open(slot *fileSlot, name string) (*openFile, error) {
 	file, err := c.fsys.OpenFile(name, os.O_RDWR, filePerm)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c *fileCache) open(slot *fileSlot, name string) (*openFile, error) {
 	return f, nil
 }
 
-// sweep() removes files from the ring until the number of files is within the limit. It never removes a file that is in
+// sweep removes files from the ring until the number of files is within the limit. It never removes a file that is in
 // use, and begins with files that were not used since the last sweep. The caller first unlocks the mutex, and then releases the
 // removed files.
 func (c *fileCache) sweep() (dropped []*openFile) {
@@ -110,7 +110,7 @@ func (c *fileCache) sweep() (dropped []*openFile) {
 	return dropped
 }
 
-// remove() removes f from its slot and the ring. The cache's reference passes to the caller.
+// remove removes f from its slot and the ring. The cache's reference passes to the caller.
 func (c *fileCache) remove(f *openFile) {
 	f.slot.file.CompareAndSwap(f, nil)
 	last := len(c.ring) - 1
@@ -124,7 +124,7 @@ func (c *fileCache) remove(f *openFile) {
 // atLimit returns whether the cache has reached its limit.
 func (c *fileCache) atLimit() bool { return int(c.count.Load()) >= c.limit }
 
-// evict() removes the slot's file from the cache. The file is closed when its last reference is released.
+// evict removes the slot's file from the cache. The file is closed when its last reference is released.
 func (c *fileCache) evict(slot *fileSlot) {
 	c.mu.Lock()
 	f := slot.file.Load()
@@ -147,7 +147,7 @@ func (f *openFile) tryRetain() bool {
 	}
 }
 
-// retain() adds a reference. The file must already have one.
+// retain adds a reference. The file must already have one.
 func (f *openFile) retain() { f.refs.Add(1) }
 
 // Release implements wire.RecordFile. It does nothing if f is nil.

@@ -157,7 +157,7 @@ func TestMissingOrWrongIndexesAreRebuilt(t *testing.T) {
 	}
 }
 
-// damageFiles passes the content of each file with the suffix through damage(). If that function is nil, damageFiles removes the files.
+// damageFiles passes the content of each file with the suffix through damage. If that function is nil, damageFiles removes the files.
 func damageFiles(t *testing.T, dir, suffix string, damage func([]byte) []byte) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// numbered() returns batches whose offsets begin at the given base offset. The i-th batch has sizes[i] records.
+// numbered returns batches whose offsets begin at the given base offset. The i-th batch has sizes[i] records.
 func numbered(base wire.Offset, epoch wire.LeaderEpoch, sizes ...int) []byte {
 	var all []byte
 	for _, n := range sizes {

@@ -94,7 +94,7 @@ func readUntilDamage(l *storage.Log, batches iter.Seq2[int, entry]) error {
 	return nil
 }
 
-// The type finder looks for damage in a log that should have the given batches.
+// finder looks for damage in a log that should have the given batches.
 type finder func(o *reopenedLog, batches []entry) error
 
 var finders = map[string]finder{
@@ -104,7 +104,7 @@ var finders = map[string]finder{
 	"a backwards reader": func(o *reopenedLog, batches []entry) error { return readUntilDamage(o.log, slices.Backward(batches)) },
 }
 
-// repair() repairs a follower's log as a broker does. It opens the log, and lets find() look for damage. It then truncates the log at
+// repair repairs a follower's log as a broker does. It opens the log, and lets find look for damage. It then truncates the log at
 // the damage, and appends the missing batches of the leader. It returns an error unless the log then equals the leader's log.
 func repair(t *testing.T, disk *crashfs.FS, leader []entry, compact bool, find finder) error {
 	t.Helper()

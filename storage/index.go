@@ -60,7 +60,7 @@ func newIndexes() indexes {
 	return indexes{loaded: true, largest: timeEntry{timestamp: record.NoTimestamp}, lastTime: record.NoTimestamp}
 }
 
-// add() updates the indexes for a batch at a position. The batch gets an entry if more than interval bytes
+// add updates the indexes for a batch at a position. The batch gets an entry if more than interval bytes
 // (index.interval.bytes) have been written since the beginning of the batch with the last entry.
 func (x *indexes) add(h *record.Header, base wire.Offset, position int64, interval int) {
 	last := uint32(h.LastOffset() - base)
@@ -83,7 +83,7 @@ func (x *indexes) addTime() {
 	}
 }
 
-// written() updates the counts after entries of the tail were written to the files, and removes these entries from
+// written updates the counts after entries of the tail were written to the files, and removes these entries from
 // memory. For an active segment, the last keepEntries of them stay in memory.
 func (x *indexes) written(entries, times int, sealed bool) {
 	x.diskIndex += entries
@@ -139,7 +139,7 @@ func searchEntries(r io.ReaderAt, n, entryBytes int, limit int64, key func([]byt
 	return entry, true, nil
 }
 
-// narrow() begins a binary search for the last entry with a key up to limit, among the first n entries of an index file. It
+// narrow begins a binary search for the last entry with a key up to limit, among the first n entries of an index file. It
 // stops when at most lookupWindow bytes are left to search: the entries from low up to high, exclusive. The argument "entry"
 // is a buffer with the size of one entry.
 func narrow(r io.ReaderAt, entry []byte, n int, limit int64, key func([]byte) int64) (low, high int, err error) {

@@ -216,7 +216,7 @@ func (l *Log) repairIndexes(s *segment) error {
 	return l.rebuild(s)
 }
 
-// rebuild() builds the indexes of a segment in memory. The keeper, a background goroutine, then writes them to the index
+// rebuild builds the indexes of a segment in memory. The keeper, a background goroutine, then writes them to the index
 // files. Batches after the first damaged one get no entries. The caller holds l.indexing.
 func (l *Log) rebuild(s *segment) error {
 	x, size, err := l.buildIndexes(s)

@@ -22,7 +22,7 @@ type expectedState[M any] interface {
 	check(t *testing.T, fsys storage.FS, boot string) // opens the log and compares it with the expected state
 }
 
-// The type interrupted is a script that was stopped after some step, or in which a file system call failed. A step is a call
+// interrupted is a script that was stopped after some step, or in which a file system call failed. A step is a call
 // that changes the disk (see crashfs.FS.Steps). After the script, another process opens the log, in the same boot of
 // the machine or in the next one.
 type interrupted[M any, P expectedState[M]] struct {
@@ -33,7 +33,7 @@ type interrupted[M any, P expectedState[M]] struct {
 	err   error       // result of the script
 }
 
-// stoppedAtEach runs a script several times, and stops it after step 1, 1+stride, 1+2*stride and so on. Sample() selects
+// stoppedAtEach runs a script several times, and stops it after step 1, 1+stride, 1+2*stride and so on. Sample selects
 // some of these steps, unless -thorough is set.
 func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.FS, P) error, stride int64) iter.Seq[interrupted[M, P]] {
 	t.Helper()
@@ -56,7 +56,7 @@ func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.
 }
 
 // failedAtEach runs a script many times, and each time another file system call fails. With -thorough, each call that
-// matches one of diskFaults or extraFaults fails once. Otherwise Sample() selects some of these calls.
+// matches one of diskFaults or extraFaults fails once. Otherwise Sample selects some of these calls.
 func failedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.FS, P) error, extraFaults ...faultfs.Rule) iter.Seq[interrupted[M, P]] {
 	t.Helper()
 	whole := faultfs.New(crashfs.New())
@@ -101,7 +101,7 @@ var diskFaults = []faultfs.Rule{
 	{Kind: faultfs.Size},
 }
 
-// chances() returns the random source that chooses the state of the disk after a power cut. The same seed gives the same choices.
+// chances returns the random source that chooses the state of the disk after a power cut. The same seed gives the same choices.
 func (i interrupted[M, P]) chances(seed uint64) *rand.Rand {
 	return rand.New(rand.NewPCG(i.nth, seed))
 }
@@ -126,7 +126,7 @@ func (i interrupted[M, P]) powerCutTwice(t *testing.T, seed uint64, maxSteps int
 	t.Run(fmt.Sprintf("%s/power=%d", i.name, seed), func(t *testing.T) { known.check(t, found, "boot-3") })
 }
 
-// kill() checks the log after the process was killed and the machine kept running. Call kill last, since powerCut is not
+// kill checks the log after the process was killed and the machine kept running. Call kill last, since powerCut is not
 // possible after it.
 func (i interrupted[M, P]) kill(t *testing.T) {
 	found := i.disk.Kill()

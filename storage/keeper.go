@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type keeper does the background maintenance of a directory on one goroutine. It requests syncs for logs without
+// keeper does the background maintenance of a directory on one goroutine. It requests syncs for logs without
 // LogConfig.Fsync, writes index files, epochs, producer snapshots and checkpoints, removes files, and checks the free
 // space.
 type keeper struct {
@@ -23,7 +23,7 @@ type keeper struct {
 	reindexed []indexJob
 	removals  []removal
 
-	ticking diskLock // locked while tick() works; other goroutines lock it while they write checkpoints or replace segments
+	ticking diskLock // locked while tick works; other goroutines lock it while they write checkpoints or replace segments
 }
 
 type snapshotJob struct {
@@ -32,7 +32,7 @@ type snapshotJob struct {
 	producers []wire.ProducerBatch
 }
 
-// The type removal is a file or directory that the next tick removes. If its log was closed meanwhile, the file stays,
+// removal is a file or directory that the next tick removes. If its log was closed meanwhile, the file stays,
 // because the partition may be open again with a new file of the same name. If a segment below the log start stays for this
 // reason, the next recovery removes the segment.
 type removal struct {
@@ -68,21 +68,21 @@ func (k *keeper) run() {
 	}
 }
 
-// snapshot() requests a snapshot of a log's producers at offset.
+// snapshot requests a snapshot of a log's producers at offset.
 func (k *keeper) snapshot(l *Log, offset wire.Offset, producers []wire.ProducerBatch) {
 	k.mu.Lock()
 	k.snapshots = append(k.snapshots, snapshotJob{l, offset, producers})
 	k.mu.Unlock()
 }
 
-// reindex() requests that the index files of a segment are written again.
+// reindex requests that the index files of a segment are written again.
 func (k *keeper) reindex(l *Log, s *segment) {
 	k.mu.Lock()
 	k.reindexed = append(k.reindexed, indexJob{l, s})
 	k.mu.Unlock()
 }
 
-// remove() requests the removal of files after the next write of the checkpoints. l is nil if the files belong to no log.
+// remove requests the removal of files after the next write of the checkpoints. l is nil if the files belong to no log.
 func (k *keeper) remove(l *Log, names ...string) {
 	k.mu.Lock()
 	for _, name := range names {
@@ -91,7 +91,7 @@ func (k *keeper) remove(l *Log, names ...string) {
 	k.mu.Unlock()
 }
 
-// cancel() drops the pending work on some files of a log: those for which removed() returns true. The caller removes
+// cancel drops the pending work on some files of a log: those for which removed returns true. The caller removes
 // these files, and the log may soon have new ones with the same names. The caller holds k.ticking.
 func (k *keeper) cancel(l *Log, removed func(wire.Offset, string) bool) {
 	k.mu.Lock()
@@ -112,7 +112,7 @@ func (k *keeper) waitForTick() {
 	defer k.ticking.Unlock()
 }
 
-// tick() does all pending work.
+// tick does all pending work.
 func (k *keeper) tick() {
 	k.ticking.Lock()
 	defer k.ticking.Unlock()

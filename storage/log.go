@@ -136,7 +136,7 @@ func (l *Log) SetHighWatermark(hw wire.Offset) {
 	}
 }
 
-// watermark() returns the high watermark that the checkpoint saves. It is never above the end of the log.
+// watermark returns the high watermark that the checkpoint saves. It is never above the end of the log.
 func (l *Log) watermark() wire.Offset { return wire.Offset(min(l.hw.Load(), l.end.Load())) }
 
 // CheckpointedHighWatermark returns the last high watermark that was set, possibly by an earlier process. The result
@@ -152,7 +152,7 @@ func (l *Log) activeSegment() *segment {
 	return l.active()
 }
 
-// active() returns the segment that grows. The caller holds the mutex, or is the only user of the log.
+// active returns the segment that grows. The caller holds the mutex, or is the only user of the log.
 func (l *Log) active() *segment { return l.segments[len(l.segments)-1] }
 
 // segmentIndex returns the index of the segment whose range holds offset. The caller holds the mutex.
@@ -183,7 +183,7 @@ func (l *Log) errTruncating() error {
 	return wire.Errorf(wire.KafkaStorageError, "the log of %s is being truncated", l.ref)
 }
 
-// wrap() adds the operation, the log and the offset to a disk error.
+// wrap adds the operation, the log and the offset to a disk error.
 func (l *Log) wrap(operation string, at wire.Offset, err error) error {
 	return fmt.Errorf("%s %s at %d: %w", operation, l.ref, at, err)
 }

@@ -63,7 +63,7 @@ func openLog(t testing.TB, d *Dir, cfg LogConfig) *Log {
 	return l
 }
 
-// batch() returns a batch of n records with different values.
+// batch returns a batch of n records with different values.
 func batch(n int, firstTimestamp int64, tag string) []byte {
 	var b record.Builder
 	b.Reset(record.None, 0, false)
@@ -82,7 +82,7 @@ func appendBatch(t testing.TB, l *Log, b []byte, epoch wire.LeaderEpoch) wire.Of
 	return base
 }
 
-// fill() appends count batches of two records each, and returns the batches as written. The timestamps of each batch are
+// fill appends count batches of two records each, and returns the batches as written. The timestamps of each batch are
 // a second after those of the batch before it.
 func fill(t testing.TB, l *Log, count int, epoch wire.LeaderEpoch) [][]byte {
 	t.Helper()
@@ -270,7 +270,7 @@ func TestLogIsUnchangedAfterClose(t *testing.T) {
 	expectLog(t, l, want)
 }
 
-// crashed() returns a copy of a temporary directory in the state that a killed process would leave. The copy is on the same
+// crashed returns a copy of a temporary directory in the state that a killed process would leave. The copy is on the same
 // volume, because recovery assumes a power cut if a directory is on another volume.
 func crashed(t testing.TB, path string) string {
 	t.Helper()

@@ -141,7 +141,7 @@ func TestLogOnFullVolumeIsRecoveredAndRead(t *testing.T) {
 			if err := l.AdvanceStart(start); err != nil {
 				t.Fatal(err)
 			}
-			// Like a kill, abandon() writes nothing. Close stops the goroutines of the directory, and releases its lock.
+			// Like a kill, abandon writes nothing. Close stops the goroutines of the directory, and releases its lock.
 			l.abandon()
 			if err := d.Close(); err != nil {
 				t.Fatal(err)

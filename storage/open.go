@@ -166,8 +166,8 @@ func (d *Dir) openFiles(l *Log) error {
 	return err
 }
 
-// OpenLogAsync calls OpenLog on another goroutine, which then passes the result to done(). If the directory is closing,
-// OpenLogAsync itself calls done() with an error. At most OpenConcurrency logs are opened at the same time.
+// OpenLogAsync calls OpenLog on another goroutine, which then passes the result to done. If the directory is closing,
+// OpenLogAsync itself calls done with an error. At most OpenConcurrency logs are opened at the same time.
 func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
 	queued := d.opener.do(func() { done(d.OpenLog(ref, cfg)) })
 	if !queued {
@@ -175,7 +175,7 @@ func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
 	}
 }
 
-// The type opener runs queued functions on a limited number of goroutines, which end when the queue is empty.
+// opener runs queued functions on a limited number of goroutines, which end when the queue is empty.
 type opener struct {
 	limit int // maximum number of goroutines
 
@@ -216,7 +216,7 @@ func (o *opener) work() {
 	}
 }
 
-// stop() refuses new functions and waits for those in the queue.
+// stop refuses new functions and waits for those in the queue.
 func (o *opener) stop() {
 	o.mu.Lock()
 	o.stopped = true
@@ -284,14 +284,14 @@ func (l *Log) saveForClose(producers []wire.ProducerBatch) error {
 	return l.saveForRecovery()
 }
 
-// abandon() closes the log without writing anything.
+// abandon closes the log without writing anything.
 func (l *Log) abandon() {
 	l.abandoned.Store(true)
 	l.closed.Store(true)
 	l.detach()
 }
 
-// detach() removes the log from the directory's list of open logs and closes its files.
+// detach removes the log from the directory's list of open logs and closes its files.
 func (l *Log) detach() {
 	d := l.dir
 	d.mu.Lock()

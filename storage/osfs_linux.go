@@ -38,7 +38,7 @@ func volumeSpace(name string) (total, free int64, err error) {
 	return int64(stat.Blocks) * stat.Bsize, int64(stat.Bavail) * stat.Bsize, nil
 }
 
-// The type volume syncs a mounted file system with syncfs. It keeps a directory of the file system open, because syncfs
+// volume syncs a mounted file system with syncfs. It keeps a directory of the file system open, because syncfs
 // reports only write errors that occurred after the directory was opened. syncfs reports each error once.
 type volume struct{ dir *os.File }
 

@@ -14,14 +14,14 @@ const (
 	plentyBytes = 1 << 30
 )
 
-// The type preallocator is a File that can allocate disk blocks without changing its size.
+// preallocator is a File that can allocate disk blocks without changing its size.
 type preallocator interface {
 	// Preallocate allocates the blocks from the position from to the position to. It does nothing if less than keepFree bytes would stay
 	// free on the volume. It reports no error, because a later write to these positions does not depend on it.
 	Preallocate(from, to, keepFree int64)
 }
 
-// preallocate() allocates disk blocks for an append of n bytes, and for later appends. The parameter "size" is the present size of the file.
+// preallocate allocates disk blocks for an append of n bytes, and for later appends. The parameter "size" is the present size of the file.
 func (l *Log) preallocate(cfg *LogConfig, f File, size, n int64) {
 	if to := preallocationEnd(size, n, cfg.SegmentBytes); to > 0 {
 		if p, ok := f.(preallocator); ok {

@@ -85,13 +85,13 @@ func (l *Log) read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wir
 // offset of the next one.
 var errEnds = errors.New("the last batches of the segment are missing")
 
-// The type view is a copy of the values of one segment that a reader needs. viewAt reads them under the mutex.
+// view is a copy of the values of one segment that a reader needs. viewAt reads them under the mutex.
 type view struct {
 	s    *segment
 	size int64
 	last bool        // the segment is the active one
 	next wire.Offset // base offset of the next segment; undefined for the last one
-	// The field "limit" is the position of the offset upTo in the file; -1: unknown.
+	// limit is the position of the offset upTo in the file; -1: unknown.
 	limit int64
 	upTo  wire.Offset
 }
@@ -130,7 +130,7 @@ func (l *Log) readSegment(v view, offset wire.Offset, maxBytes int, atLeastOne b
 	return records, err
 }
 
-// lend() returns the part of f with the requested records, or no records.
+// lend returns the part of f with the requested records, or no records.
 func (l *Log) lend(f *openFile, v view, offset wire.Offset, maxBytes int, atLeastOne bool) (wire.Records, error) {
 	position, h, err := l.locate(f, v.s, offset, v.size)
 	if err != nil {
@@ -166,7 +166,7 @@ func (l *Log) lend(f *openFile, v view, offset wire.Offset, maxBytes int, atLeas
 	return wire.Records{File: f, Position: position, Length: int(length), Count: v.count(&h, offset, length, limit-position), Omitted: int(omitted)}, nil
 }
 
-// incomplete() returns how many bytes of the file range [begin, end) belong to a large batch that continues after this
+// incomplete returns how many bytes of the file range [begin, end) belong to a large batch that continues after this
 // range. A client could not use these bytes, and would fetch the whole batch again. The result is 0 if there are
 // too few such bytes to matter. The result may include small batches before the large one, because only some batches
 // have an index entry.
@@ -179,7 +179,7 @@ func (l *Log) incomplete(f *openFile, v view, begin, end int64) (int64, error) {
 	return part, nil
 }
 
-// count() returns how many of the lent records are at or after offset. h is the header of the first lent batch. The parameter
+// count returns how many of the lent records are at or after offset. h is the header of the first lent batch. The parameter
 // lent is the number of lent bytes. The parameter "available" is the number of bytes from the first lent batch up to v.upTo. If not
 // all available bytes are lent, the result is an estimate from the average size of the records in the first batch.
 func (v *view) count(h *record.Header, offset wire.Offset, lent, available int64) int {
@@ -193,7 +193,7 @@ func (v *view) count(h *record.Header, offset wire.Offset, lent, available int64
 	return int(end - max(offset, h.BaseOffset))
 }
 
-// locate() returns the position and header of the batch that holds offset, or of the first one after it. If the index
+// locate returns the position and header of the batch that holds offset, or of the first one after it. If the index
 // does not match the batches, locate rebuilds the index and tries again.
 func (l *Log) locate(f *openFile, s *segment, offset wire.Offset, size int64) (int64, record.Header, error) {
 	for repaired := false; ; repaired = true {
@@ -234,7 +234,7 @@ func (l *Log) positionBelow(f *openFile, v view, position, want int64) (int64, e
 	if int64(entry.position) > position+want && l.entryMatches(f, v, entry) {
 		return int64(entry.position), nil // upTo lies beyond the bytes that are wanted
 	}
-	// locate() finds the batch that holds the offset upTo, or the first batch after this offset.
+	// locate finds the batch that holds the offset upTo, or the first batch after this offset.
 	limit, _, err := l.locate(f, v.s, v.upTo, v.size)
 	if errors.Is(err, io.EOF) {
 		return v.size, nil

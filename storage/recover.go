@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type recovery finds the end of a log after a crash of the process or the machine. All batches below the checkpointed
+// recovery finds the end of a log after a crash of the process or the machine. All batches below the checkpointed
 // recovery point were synced, so recovery does not check them. It checks every batch above the recovery point, up to
 // the first invalid one. If this batch is a torn tail, which means an unfinished write, recovery truncates the log there.
 // Otherwise the log is damaged, and opens only with LogConfig.Salvage. The rules for this decision are in
@@ -25,7 +25,7 @@ type recovery struct {
 	epochs    epochReader
 }
 
-// recover() loads the log from its directory. No other goroutine uses the log yet.
+// recover loads the log from its directory. No other goroutine uses the log yet.
 func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	if err := l.list(); err != nil {
 		return err
@@ -69,7 +69,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 		return err
 	}
 	if end < r.durable {
-		// If scan() has truncated the log, it has also reported the loss.
+		// If scan has truncated the log, it has also reported the loss.
 		if !r.truncated {
 			if err := l.reportShort(l.active(), l.active().size, end, errEndMissing); err != nil {
 				return err
@@ -102,7 +102,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	return l.dropBelowStart()
 }
 
-// scan() reads all segments from segments[first] on, and returns the end of the log.
+// scan reads all segments from segments[first] on, and returns the end of the log.
 func (r *recovery) scan(first int) (end wire.Offset, err error) {
 	l := r.l
 	for i := first; i < len(l.segments); i++ {
@@ -200,7 +200,7 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 	return w.next, nil
 }
 
-// read() returns the header of the walker's current batch, or the reason why the batch cannot stay in the log.
+// read returns the header of the walker's current batch, or the reason why the batch cannot stay in the log.
 func (r *recovery) read(w *walker) (record.Header, error) {
 	h, err := w.header()
 	if err == nil && h.LastOffset() >= r.durable {
@@ -212,7 +212,7 @@ func (r *recovery) read(w *walker) (record.Header, error) {
 	return h, err
 }
 
-// rewrite() writes part of a file again to the same place. After a failed sync, the bytes may be only in the page cache.
+// rewrite writes part of a file again to the same place. After a failed sync, the bytes may be only in the page cache.
 // The kernel writes them to the disk only if a program writes them again.
 func rewrite(f *openFile, from, to int64) error {
 	window := windows.Get().(*[scanWindow]byte)

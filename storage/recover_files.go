@@ -11,7 +11,7 @@ import (
 // The functions below load the files that a log has besides its segments, such as indexes and snapshots. Recovery uses
 // the valid part of each file.
 
-// list() loads the names of segments and snapshots, and removes the files that a crash left behind.
+// list loads the names of segments and snapshots, and removes the files that a crash left behind.
 func (l *Log) list() error {
 	if err := l.completeSwaps(); err != nil {
 		return err
@@ -70,7 +70,7 @@ func (l *Log) list() error {
 	return nil
 }
 
-// removeSnapshots durably removes the producer snapshots for whose offsets removed() returns true.
+// removeSnapshots durably removes the producer snapshots for whose offsets removed returns true.
 func (l *Log) removeSnapshots(removed func(wire.Offset) bool) error {
 	var names []string
 	l.mu.Lock()

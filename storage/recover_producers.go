@@ -7,15 +7,15 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// RecoverProducers restores the state of the producers. It calls load() with a valid snapshot. Then it calls replay()
+// RecoverProducers restores the state of the producers. It calls load with a valid snapshot. Then it calls replay
 // for each later batch that has a producer id, in order. The argument h is the header of the batch, and m is the
 // transaction marker of a control batch. m is nil for other batches, and if compaction has removed the marker. If there
-// is no valid snapshot, RecoverProducers does not call load(), and calls replay() for all batches.
+// is no valid snapshot, RecoverProducers does not call load, and calls replay for all batches.
 //
 // The caller may use any goroutine, but must not append meanwhile. It may call RecoverProducers again after a
 // truncation.
 //
-// replay() gets all markers above the checkpointed high watermark, even if there is a newer snapshot. The caller needs these
+// replay gets all markers above the checkpointed high watermark, even if there is a newer snapshot. The caller needs these
 // markers to compute the last stable offset. This offset cannot pass a transaction until the transaction's marker is below the high
 // watermark.
 func (l *Log) RecoverProducers(load func([]wire.ProducerBatch), replay func(h record.Header, m *record.Marker)) error {
@@ -97,7 +97,7 @@ func (l *Log) readSnapshot(offset wire.Offset) ([]wire.ProducerBatch, error) {
 	return parseProducers(content)
 }
 
-// replay() reads the batches between two offsets, and calls fn() for each batch with a producer id. fn() gets the segment, the
+// replay reads the batches between two offsets, and calls fn for each batch with a producer id. fn gets the segment, the
 // header of the batch, and its transaction marker or nil. If compaction replaces segments meanwhile, replay continues with the new
 // segments.
 func (l *Log) replay(from, upTo wire.Offset, fn func(*segment, *record.Header, *record.Marker)) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type killed is a log after a kill: eight batches of two records below the recovery point, and eight above it, in one
+// killed is a log after a kill: eight batches of two records below the recovery point, and eight above it, in one
 // segment or in several.
 type killed struct {
 	path    string
@@ -35,7 +35,7 @@ func kill(t *testing.T, segmentBytes int64) killed {
 	return killed{crashed(t, path), batches}
 }
 
-// change() rewrites the segment that holds the i-th batch. edit() gets the content of the segment and the position of
+// change rewrites the segment that holds the i-th batch. edit gets the content of the segment and the position of
 // the batch, and returns the new content.
 func (k killed) change(t *testing.T, i int, edit func(content []byte, at int) []byte) string {
 	t.Helper()

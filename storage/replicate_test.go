@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// at() sets the offset and the epoch of a batch, as a leader does.
+// at sets the offset and the epoch of a batch, as a leader does.
 func at(b []byte, base wire.Offset, epoch wire.LeaderEpoch) []byte {
 	record.SetBaseOffset(b, base)
 	record.SetLeaderEpoch(b, epoch)

@@ -68,7 +68,7 @@ func (l *Log) ensureFile(n int) error {
 	return l.create(s)
 }
 
-// detachOldest removes the first n segments from l.segments. The caller holds the mutex, and passes the result to discard().
+// detachOldest removes the first n segments from l.segments. The caller holds the mutex, and passes the result to discard.
 func (l *Log) detachOldest(n int) []*segment {
 	if n == 0 {
 		return nil
@@ -90,7 +90,7 @@ func (l *Log) detachOldest(n int) []*segment {
 	return dropped
 }
 
-// discard() removes the files of segments that are no longer in l.segments. Readers can still use the files that they have
+// discard removes the files of segments that are no longer in l.segments. Readers can still use the files that they have
 // open.
 func (l *Log) discard(segments []*segment) {
 	for _, s := range segments {
@@ -141,7 +141,7 @@ func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermar
 	return size, due, err
 }
 
-// expired() returns whether all records of a segment are older than retention.ms.
+// expired returns whether all records of a segment are older than retention.ms.
 func (l *Log) expired(s *segment, cfg *LogConfig, now time.Time) (bool, error) {
 	if cfg.RetentionAge < 0 {
 		return false, nil

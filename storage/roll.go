@@ -12,7 +12,7 @@ import (
 
 // This file decides when a new segment begins (segment.bytes, segment.ms), and begins it.
 
-// The type room holds the values of the active segment that decide whether more batches fit into it.
+// room holds the values of the active segment that decide whether more batches fit into it.
 type room struct {
 	base           wire.Offset
 	size           int64
@@ -30,7 +30,7 @@ func (l *Log) activeRoom() (room, error) {
 	return room{s.base, s.size, s.firstTimestamp}, nil
 }
 
-// fits() returns whether a batch of n bytes fits into the segment: the segment must not become too large or too old. The
+// fits returns whether a batch of n bytes fits into the segment: the segment must not become too large or too old. The
 // parameter next is the end offset of the batch. The age of a segment is the difference between the timestamps of its batches,
 // not the time since its creation. So a follower that copies a week of records in a minute also begins new segments by age.
 // For a batch without timestamps, the caller passes the current time.
@@ -97,7 +97,7 @@ func (l *Log) ageTimestamp(timestamp int64) int64 {
 	return timestamp
 }
 
-// create() creates the segment's file. The file is durable once the syncer has synced the directory.
+// create creates the segment's file. The file is durable once the syncer has synced the directory.
 func (l *Log) create(s *segment) error {
 	name := l.file(s.base, logSuffix)
 	f, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm)
@@ -115,7 +115,7 @@ func (l *Log) create(s *segment) error {
 	return nil
 }
 
-// roll() seals the active segment and begins a new one at base. It syncs nothing: the syncer syncs the old file and the
+// roll seals the active segment and begins a new one at base. It syncs nothing: the syncer syncs the old file and the
 // directory before the flushed offset enters the new segment.
 func (l *Log) roll(base wire.Offset) error {
 	next := newSegment(base)

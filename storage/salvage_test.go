@@ -16,10 +16,10 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type damage is a kind of damage to a durable log with several segments.
+// damage is a kind of damage to a durable log with several segments.
 type damage struct {
 	name string
-	// do() changes the files so that the log is damaged. It returns the end of the intact part.
+	// do changes the files so that the log is damaged. It returns the end of the intact part.
 	do func(t *testing.T, fsys storage.FS, segments []string) wire.Offset
 }
 
@@ -71,7 +71,7 @@ func damages() []damage {
 	}
 }
 
-// edit() changes a file, durably.
+// edit changes a file, durably.
 func edit(t *testing.T, fsys storage.FS, name string, fn func(f storage.File) error) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
@@ -116,7 +116,7 @@ func baseOfFile(t *testing.T, name string) (base wire.Offset) {
 	return base
 }
 
-// salvaged() opens the log with LogConfig.Salvage, so that OpenLog truncates the log at the damage instead of returning an
+// salvaged opens the log with LogConfig.Salvage, so that OpenLog truncates the log at the damage instead of returning an
 // error. The log must then have exactly the batches below the given offset.
 func salvaged(t *testing.T, fsys storage.FS, h *history, end wire.Offset) *session {
 	t.Helper()
@@ -217,7 +217,7 @@ func TestRecoverySetsAsideDamagedSegmentAndLaterOnes(t *testing.T) {
 func TestSalvageKeepsFilesOfEarlierDamageAtTheSamePosition(t *testing.T) {
 	files := 0
 	for _, damage := range damages() {
-		// salvage() damages a log, and creates files that an earlier salvage would have left. Then it opens the
+		// salvage damages a log, and creates files that an earlier salvage would have left. Then it opens the
 		// log with LogConfig.Salvage.
 		salvage := func(earlier map[string][]byte) *crashfs.FS {
 			fsys, h := crashfs.New(), &history{}
@@ -290,7 +290,7 @@ func readFile(t *testing.T, fsys storage.FS, name string) []byte {
 
 func TestPowerCutDuringSalvageKeepsLossMarker(t *testing.T) {
 	for _, damage := range damages() {
-		// interrupted() damages a log, and cuts the power after the n-th step of the salvage, or never if n is 0. It also returns
+		// interrupted damages a log, and cuts the power after the n-th step of the salvage, or never if n is 0. It also returns
 		// the end of the intact part of the log, and the number of steps.
 		interrupted := func(n int64) (fsys *crashfs.FS, h *history, end wire.Offset, steps int64) {
 			fsys, h = crashfs.New(), &history{}

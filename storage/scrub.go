@@ -52,19 +52,19 @@ func (s *scrubber) run() {
 	}
 }
 
-// pass() verifies all segments of the open logs. It calls goOn() after every scrubStep bytes and at the end of each segment, and
-// stops when goOn() returns false.
+// pass verifies all segments of the open logs. It calls goOn after every scrubStep bytes and at the end of each segment, and
+// stops when goOn returns false.
 func (s *scrubber) pass(goOn func(cost int64) bool) {
 	s.each(func(l *Log, i int) bool { return l.scrub(i, goOn) })
 }
 
 // verifyChanged verifies the sealed segments that another program has changed since they were last verified. It returns false
-// if goOn() has returned false.
+// if goOn has returned false.
 func (s *scrubber) verifyChanged(goOn func(cost int64) bool) bool {
 	return s.each(func(l *Log, i int) bool { return !l.changedSince(i) || l.scrub(i, goOn) })
 }
 
-// each() calls visit() for each segment of the open logs, until visit() returns false.
+// each calls visit for each segment of the open logs, until visit returns false.
 func (s *scrubber) each(visit func(l *Log, i int) bool) bool {
 	for _, l := range s.dir.openLogs() {
 		for i := 0; ; i++ {
@@ -115,7 +115,7 @@ func (l *Log) modifiedAt(s *segment) (time.Time, error) {
 	return info.ModTime(), nil
 }
 
-// scrub() verifies the i-th segment. It returns false when the pass must end.
+// scrub verifies the i-th segment. It returns false when the pass must end.
 func (l *Log) scrub(i int, goOn func(cost int64) bool) bool {
 	l.mu.RLock()
 	if i >= len(l.segments) {

@@ -70,7 +70,7 @@ func parseOffsetFile(name, suffix string) (wire.Offset, bool) {
 	return wire.Offset(offset), err == nil && offset >= 0
 }
 
-// The type segment is one .log file with its indexes. It holds the batches of a range of offsets. Only the last segment
+// segment is one .log file with its indexes. It holds the batches of a range of offsets. Only the last segment
 // of a log grows; the others are sealed. The log's mutex guards all fields that change, except truncatedAt, swap, stamps,
 // and the fields of type fileSlot.
 type segment struct {
@@ -82,7 +82,7 @@ type segment struct {
 	// scrubbed is the last known modification time of the sealed file. A different time means that another program has
 	// changed the file. Then the scrubber verifies the segment.
 	scrubbed time.Time
-	// The field "dirty" is set while the segment has writes that are not synced. The field "unsynced" is the written file. The
+	// dirty is set while the segment has writes that are not synced. The field "unsynced" is the written file. The
 	// file stays open until the next sync, because only an open file reports its write errors. If too many files are open,
 	// this field is nil. Then the syncer syncs the whole volume, and that sync also reports the errors of closed files.
 	dirty    bool
@@ -100,7 +100,7 @@ type segment struct {
 	// bytes after this position. They are not damage.
 	truncatedAt atomic.Int64
 
-	// The field "swap" is the temporary name of a compacted segment's .log file, or "" if the file has its final name. The
+	// swap is the temporary name of a compacted segment's .log file, or "" if the file has its final name. The
 	// mutex Log.naming guards this field.
 	swap string
 	// stamps is the state of the .appended file, which has the times when batches were appended. It has a mutex of its own.
@@ -121,7 +121,7 @@ func newSegment(base wire.Offset) *segment {
 	return s
 }
 
-// relative() returns an offset relative to the segment's base, as the indexes store it. If an offset is outside the range
+// relative returns an offset relative to the segment's base, as the indexes store it. If an offset is outside the range
 // of uint32, relative returns the nearest value in the range.
 func (s *segment) relative(offset wire.Offset) uint32 {
 	return uint32(min(max(offset-s.base, 0), math.MaxUint32))

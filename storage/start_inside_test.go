@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// fours() returns consecutive batches of four records each, from the given offset on.
+// fours returns consecutive batches of four records each, from the given offset on.
 func fours(base wire.Offset, count int, epoch wire.LeaderEpoch) (all [][]byte) {
 	for range count {
 		all = append(all, at(batch(4, testNow.UnixMilli()+int64(base)*1000, "four"), base, epoch))

@@ -40,7 +40,7 @@ func benchLog(b *testing.B, synced func(Synced)) *Log {
 	return l
 }
 
-// retain() removes old segments of a large log, so that a benchmark does not fill the disk.
+// retain removes old segments of a large log, so that a benchmark does not fill the disk.
 func retain(b *testing.B, l *Log) {
 	if l.Size() > 3<<30 {
 		if _, _, err := l.ApplyRetention(testNow, l.EndOffset()); err != nil {

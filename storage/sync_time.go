@@ -20,7 +20,7 @@ type syncTime struct {
 	slow bool
 }
 
-// after() returns the state after one more sync.
+// after returns the state after one more sync.
 func (t syncTime) after(took time.Duration) syncTime {
 	t.mean += (took - t.mean) / syncTimeWeight
 	t.slow = t.mean >= slowSync || t.slow && t.mean >= slowSync/2

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type syncer makes appends durable with group commits: one fsync for many appends. Each directory has one syncer
+// syncer makes appends durable with group commits: one fsync for many appends. Each directory has one syncer
 // with one goroutine. Requests that arrive while it syncs share the next round. When a request wakes an idle syncer, the
 // syncer first yields to the other goroutines that are ready to run. So the appends of one produce request to several
 // partitions share a round.
@@ -80,7 +80,7 @@ func newSyncer(d *Dir) *syncer {
 	return s
 }
 
-// request() adds a log to the next round.
+// request adds a log to the next round.
 func (s *syncer) request(l *Log) {
 	if l.queued.Swap(true) {
 		return
@@ -98,7 +98,7 @@ func (s *syncer) signal() {
 	}
 }
 
-// run() is the syncer's goroutine. It ends after stop() was called and all earlier requests are served.
+// run is the syncer's goroutine. It ends after stop was called and all earlier requests are served.
 func (s *syncer) run() {
 	defer close(s.done)
 	for {
@@ -126,7 +126,7 @@ func (s *syncer) stop() {
 	}
 }
 
-// round() serves all current requests. It returns false if there were none.
+// round serves all current requests. It returns false if there were none.
 func (s *syncer) round() bool {
 	s.mu.Lock()
 	s.logs, s.queue = s.queue, s.logs[:0]
@@ -162,7 +162,7 @@ func (s *syncer) round() bool {
 	return true
 }
 
-// capture() collects, for each log, its end and its files with unsynced writes.
+// capture collects, for each log, its end and its files with unsynced writes.
 func (s *syncer) capture() {
 	s.jobs, s.files, s.dirs, s.whole = s.jobs[:0], s.files[:0], s.dirs[:0], false
 	for _, l := range s.logs {
@@ -242,7 +242,7 @@ func (s *syncer) syncDir(l *Log) error {
 	return nil
 }
 
-// synced() applies the result of a round to one log. It sends the result to LogConfig.Synced, or to Close if the log is
+// synced applies the result of a round to one log. It sends the result to LogConfig.Synced, or to Close if the log is
 // being closed.
 func (l *Log) synced(job *syncJob, err error) {
 	l.mu.Lock()

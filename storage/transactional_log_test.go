@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type written is a record or a marker that a test has appended.
+// written is a record or a marker that a test has appended.
 type written struct {
 	offset   wire.Offset
 	producer wire.ProducerID // NoProducer: without a transaction
@@ -21,7 +21,7 @@ type written struct {
 	value    string // "": a tombstone, if there is a key
 }
 
-// The type outcome says how the transaction of a record has ended.
+// outcome says how the transaction of a record has ended.
 type outcome int
 
 const (
@@ -93,7 +93,7 @@ func (l *transactionalLog) recoverTransactions() {
 	}
 }
 
-// reopen() closes the log and opens it again. If clean is false, the log is as after a kill of the process.
+// reopen closes the log and opens it again. If clean is false, the log is as after a kill of the process.
 func (l *transactionalLog) reopen(clean bool) {
 	l.t.Helper()
 	if !clean {
@@ -105,7 +105,7 @@ func (l *transactionalLog) reopen(clean bool) {
 	l.start()
 }
 
-// snapshot() is the function LogConfig.Producers. It derives the state of the producers from the appended records.
+// snapshot is the function LogConfig.Producers. It derives the state of the producers from the appended records.
 func (l *transactionalLog) snapshot() []wire.ProducerBatch {
 	last, open := map[wire.ProducerID]wire.Offset{}, l.firstOpen()
 	for _, r := range l.all {
@@ -144,7 +144,7 @@ func (l *transactionalLog) stableEnd() wire.Offset {
 	return stable
 }
 
-// put() appends a batch; "key=value" is a record, "key" a tombstone, "=value" a record without a key. A batch without a
+// put appends a batch; "key=value" is a record, "key" a tombstone, "=value" a record without a key. A batch without a
 // producer belongs to no transaction.
 func (l *transactionalLog) put(producer wire.ProducerID, records ...string) {
 	l.t.Helper()
@@ -175,7 +175,7 @@ func (l *transactionalLog) put(producer wire.ProducerID, records ...string) {
 	l.all = append(l.all, added...) // only now, since Append may take a snapshot, which must not include these records
 }
 
-// end() appends the marker of a producer.
+// end appends the marker of a producer.
 func (l *transactionalLog) end(producer wire.ProducerID, commits bool) {
 	l.t.Helper()
 	marker := record.EncodeMarker(wire.ProducerIdentity{Producer: producer}, record.Marker{Commit: commits, CoordinatorEpoch: 1}, l.now().UnixMilli())
@@ -192,7 +192,7 @@ func (l *transactionalLog) end(producer wire.ProducerID, commits bool) {
 	l.all = append(l.all, written{offset: offset, producer: producer, marker: true, outcome: result})
 }
 
-// read() returns the records that a read_committed consumer gets from an offset on. The consumer skips records of aborted
+// read returns the records that a read_committed consumer gets from an offset on. The consumer skips records of aborted
 // transactions in the same way as Kafka's clients.
 func (l *transactionalLog) read(from wire.Offset, maxBytes int) (list []written) {
 	l.t.Helper()
@@ -253,7 +253,7 @@ func recordsIn(t testing.TB, batch []byte, from wire.Offset) (list []written) {
 	return list
 }
 
-// want() returns the committed records from an offset on, below the last stable offset.
+// want returns the committed records from an offset on, below the last stable offset.
 func (l *transactionalLog) want(from wire.Offset) (list []written) {
 	stable := l.stableEnd()
 	for _, r := range l.all {
@@ -265,7 +265,7 @@ func (l *transactionalLog) want(from wire.Offset) (list []written) {
 	return list
 }
 
-// check() expects that a consumer reads exactly the committed records from an offset on. In a compacted log, the
+// check expects that a consumer reads exactly the committed records from an offset on. In a compacted log, the
 // records that withoutReplaced leaves out may be missing.
 func (l *transactionalLog) check(from wire.Offset, maxBytes int) {
 	l.t.Helper()

@@ -34,8 +34,8 @@ import (
 // openTransactions has the first offset of each open transaction. Its zero value is ready to use.
 type openTransactions struct {
 	first map[wire.ProducerID]wire.Offset
-	// The field "begun" has the open transactions in the order of their first offsets, and also some transactions that have ended.
-	// The call oldest() removes the ended ones from the front, so that it need not search through all open transactions.
+	// begun has the open transactions in the order of their first offsets, and also some transactions that have ended.
+	// The call oldest removes the ended ones from the front, so that it need not search through all open transactions.
 	begun []begunTransaction
 }
 
@@ -65,7 +65,7 @@ func (o *openTransactions) clone() openTransactions {
 	return openTransactions{maps.Clone(o.first), slices.Clone(o.begun)}
 }
 
-// begin() adds a transaction whose first record is the newest one in the log.
+// begin adds a transaction whose first record is the newest one in the log.
 func (o *openTransactions) begin(producer wire.ProducerID, first wire.Offset) {
 	if o.first == nil {
 		o.first = map[wire.ProducerID]wire.Offset{}
@@ -82,7 +82,7 @@ func (o *openTransactions) hasEnded(t begunTransaction) bool {
 	return !open || first != t.first
 }
 
-// add() updates the open transactions for a batch. If the batch ends a transaction that has records in this log, add()
+// add updates the open transactions for a batch. If the batch ends a transaction that has records in this log, add
 // returns the first offset of the transaction and true. m is the marker of a control batch. It is nil if compaction has
 // emptied the batch.
 func (o *openTransactions) add(h *record.Header, m *record.Marker) (first wire.Offset, ended bool) {
@@ -106,7 +106,7 @@ func (o *openTransactions) addForIndex(h *record.Header, m *record.Marker) (Abor
 	return AbortedTransaction{h.Producer, first, h.BaseOffset, min(o.oldest(), h.NextOffset())}, true
 }
 
-// oldest() returns the first offset of the oldest open transaction, or math.MaxInt64 if none is open.
+// oldest returns the first offset of the oldest open transaction, or math.MaxInt64 if none is open.
 func (o *openTransactions) oldest() wire.Offset {
 	for len(o.begun) > 0 && o.hasEnded(o.begun[0]) {
 		o.begun = o.begun[1:]

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type transacted is the expected state of a log with transactions.
+// transacted is the expected state of a log with transactions.
 type transacted struct {
 	flushed wire.Offset // end of the records that were reported durable
 	wrong   string      // first wrong result of a read_committed consumer during the script; "" if there was none
@@ -79,7 +79,7 @@ func (s *transactedSession) recover() error {
 	return err
 }
 
-// appended() updates the state of the producers.
+// appended updates the state of the producers.
 func (s *transactedSession) appended(h record.Header, m *record.Marker) {
 	p, known := s.producers[h.Producer]
 	if !known {
@@ -108,7 +108,7 @@ func (s *transactedSession) append(batch []byte, m *record.Marker) error {
 	return err
 }
 
-// stable() returns the first offset of the oldest open transaction, or math.MaxInt64.
+// stable returns the first offset of the oldest open transaction, or math.MaxInt64.
 func (s *transactedSession) stable() wire.Offset {
 	stable := wire.Offset(math.MaxInt64)
 	for _, p := range s.producers {
@@ -119,7 +119,7 @@ func (s *transactedSession) stable() wire.Offset {
 	return stable
 }
 
-// put() appends records of a producer. Their keys repeat, so that compaction can remove some records.
+// put appends records of a producer. Their keys repeat, so that compaction can remove some records.
 func (s *transactedSession) put(producer wire.ProducerID, batches int) func() error {
 	return func() error {
 		for range batches {
@@ -177,7 +177,7 @@ type transactedRecord struct {
 	value    string
 }
 
-// compare() reads the log as a read_committed consumer does. It checks that the consumer gets exactly the records of
+// compare reads the log as a read_committed consumer does. It checks that the consumer gets exactly the records of
 // committed transactions.
 func (s *transactedSession) compare() error {
 	all, outcomes, err := s.readAll()

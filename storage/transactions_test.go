@@ -201,7 +201,7 @@ func TestRecoveryReplaysMarkersAboveHighWatermark(t *testing.T) {
 	}
 }
 
-// step() applies a random operation to the log.
+// step applies a random operation to the log.
 func (l *transactionalLog) step(rng *rand.Rand) {
 	producer := wire.ProducerID(rng.IntN(4))
 	switch n := rng.IntN(100); {
@@ -242,7 +242,7 @@ func (l *transactionalLog) step(rng *rand.Rand) {
 	}
 }
 
-// settle() syncs the log and sets the high watermark to its end. Then it writes the indexes, producer snapshots and
+// settle syncs the log and sets the high watermark to its end. Then it writes the indexes, producer snapshots and
 // checkpoints.
 func (l *transactionalLog) settle() {
 	l.t.Helper()
@@ -251,7 +251,7 @@ func (l *transactionalLog) settle() {
 	l.dir.keeper.tick()
 }
 
-// truncate() removes the end of the log. If this part had markers, their transactions are open again.
+// truncate removes the end of the log. If this part had markers, their transactions are open again.
 func (l *transactionalLog) truncate(to wire.Offset) {
 	l.t.Helper()
 	l.RequestTruncate(to, false)

@@ -40,13 +40,13 @@ func (l *Log) RequestTruncate(to wire.Offset, reset bool) {
 	l.dir.syncer.request(l)
 }
 
-// wasTruncated returns whether the log is being truncated, or was truncated since Generation() returned the given number.
+// wasTruncated returns whether the log is being truncated, or was truncated since Generation returned the given number.
 // Each truncation changes that number.
 func (l *Log) wasTruncated(generation uint64) bool {
 	return l.truncating.Load() || l.Generation() != generation
 }
 
-// The type truncation is the state of one truncation, on the syncer's goroutine.
+// truncation is the state of one truncation, on the syncer's goroutine.
 type truncation struct {
 	truncateRequest
 	log *Log
@@ -87,9 +87,9 @@ func (s *syncer) truncateLogs() {
 	}
 }
 
-// truncate() carries out truncations. Meanwhile it blocks the keeper, the goroutine that writes indexes and checkpoints.
-// Otherwise the keeper could raise the recovery points that truncate() has just lowered, and write indexes of segments that
-// truncate() is about to remove.
+// truncate carries out truncations. Meanwhile it blocks the keeper, the goroutine that writes indexes and checkpoints.
+// Otherwise the keeper could raise the recovery points that truncate has just lowered, and write indexes of segments that
+// truncate is about to remove.
 func (d *Dir) truncate(truncations []*truncation) {
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
@@ -118,7 +118,7 @@ func (d *Dir) truncate(truncations []*truncation) {
 	}
 }
 
-// plan() finds the last batch that stays. If none stays, plan() also creates a file for an empty segment. If plan() fails, the
+// plan finds the last batch that stays. If none stays, plan also creates a file for an empty segment. If plan fails, the
 // log is unchanged.
 func (t *truncation) plan() error {
 	l := t.log
@@ -244,7 +244,7 @@ func (d *Dir) lowerOffsets(t *truncation) uint64 {
 	return p.lowering
 }
 
-// report() allows appends again, unless another truncation is waiting. Then it sends the outcome to LogConfig.Truncated.
+// report allows appends again, unless another truncation is waiting. Then it sends the outcome to LogConfig.Truncated.
 func (t *truncation) report() {
 	l := t.log
 	l.mu.Lock()

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// apply() carries out a planned truncation. An error takes the directory offline, since a half-finished truncation cannot
+// apply carries out a planned truncation. An error takes the directory offline, since a half-finished truncation cannot
 // be undone.
 func (t *truncation) apply() error {
 	l := t.log
@@ -39,7 +39,7 @@ func (t *truncation) apply() error {
 	return l.dir.errOffline()
 }
 
-// last() returns the last segment that stays.
+// last returns the last segment that stays.
 func (t *truncation) last() *segment { return t.segments[t.keep-1] }
 
 // truncatesLast returns whether the last segment that stays gets shorter.
@@ -66,7 +66,7 @@ func (t *truncation) openLast() (err error) {
 	return nil
 }
 
-// publish() makes the truncated log visible to readers.
+// publish makes the truncated log visible to readers.
 func (t *truncation) publish() {
 	l := t.log
 	var files []*openFile
@@ -124,7 +124,7 @@ func (t *truncation) publish() {
 	l.dir.due.Or(dueStarts | dueWatermarks)
 }
 
-// removes() returns whether the truncation removes the file with this offset and suffix in its name. It looks only at the
+// removes returns whether the truncation removes the file with this offset and suffix in its name. It looks only at the
 // name, because retention may already have removed the file's segment from the log.
 func (t *truncation) removes(offset wire.Offset, suffix string) bool {
 	if suffix == snapshotSuffix {
@@ -219,7 +219,7 @@ func (t *truncation) truncateLast() error {
 	return nil
 }
 
-// reindex() adds index entries for the batches after the last batch that has an entry in the index files.
+// reindex adds index entries for the batches after the last batch that has an entry in the index files.
 func (t *truncation) reindex() error {
 	l, s := t.log, t.last()
 	w := l.walk(t.file, s, t.position, lookupWindow)

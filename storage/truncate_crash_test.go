@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// replicate() appends batches with AppendReplicated, as a follower does. gap is the distance from the end of the log to the
+// replicate appends batches with AppendReplicated, as a follower does. gap is the distance from the end of the log to the
 // first batch, in offsets. If gap is negative, the first batch begins below the end. The last arguments are the leader epochs
 // of the batches, in order. If there are fewer epochs than batches, several successive batches get the same epoch.
 func (s *session) replicate(batches int, gap wire.Offset, epochs ...wire.LeaderEpoch) error {
@@ -51,7 +51,7 @@ func (s *session) replicate(batches int, gap wire.Offset, epochs ...wire.LeaderE
 	return nil
 }
 
-// truncate() truncates the log, and updates the history. Until the truncation has succeeded, the history allows each end
+// truncate truncates the log, and updates the history. Until the truncation has succeeded, the history allows each end
 // between the new one and the old one, since a crash may interrupt the truncation.
 func (s *session) truncate(to wire.Offset, reset bool) error {
 	kept := slices.Clone(s.h.batches)
@@ -87,7 +87,7 @@ func (s *session) truncate(to wire.Offset, reset bool) error {
 	return nil
 }
 
-// replicating() returns a step of a script that calls replicate() several times.
+// replicating returns a step of a script that calls replicate several times.
 func (s *session) replicating(times, batches int, gap wire.Offset, epochs ...wire.LeaderEpoch) func() error {
 	return func() error {
 		for range times {
@@ -99,7 +99,7 @@ func (s *session) replicating(times, batches int, gap wire.Offset, epochs ...wir
 	}
 }
 
-// truncating() returns a step of a script that calls truncate().
+// truncating returns a step of a script that calls truncate.
 func (s *session) truncating(to wire.Offset, reset bool) func() error {
 	return func() error { return s.truncate(to, reset) }
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type trust holds the parts of a segment's file that are known to be valid: this process wrote them, or has verified
+// trust holds the parts of a segment's file that are known to be valid: this process wrote them, or has verified
 // their checksums. Consumers get these bytes by sendfile, without another check. Trust ends
 //
 //   - when another program has changed the file of a sealed segment, which the modification time shows;
@@ -23,13 +23,13 @@ type trust struct {
 // trustAge is the time after which a reader verifies the checksums again.
 const trustAge = time.Hour
 
-// holds() returns whether the ranges are still trusted. The parameter "modified" is the modification time of the file. For the
+// holds returns whether the ranges are still trusted. The parameter "modified" is the modification time of the file. For the
 // active segment, this time is zero, and is not compared.
 func (t *trust) holds(modified, now time.Time) bool {
 	return now.Sub(t.since) < trustAge && (modified.IsZero() || modified.Equal(t.modified))
 }
 
-// add() marks a part of the file as valid.
+// add marks a part of the file as valid.
 func (t *trust) add(from, to int64, now func() time.Time) {
 	if len(t.ranges.ranges) == 0 {
 		t.since = now()
@@ -37,7 +37,7 @@ func (t *trust) add(from, to int64, now func() time.Time) {
 	t.ranges.add(from, to)
 }
 
-// trusted() returns whether a part of a segment can be given to a reader without verifying its checksums. It also returns the
+// trusted returns whether a part of a segment can be given to a reader without verifying its checksums. It also returns the
 // modification time of the file, which is zero for the active segment.
 func (l *Log) trusted(f *openFile, v view, from, to int64) (known bool, modified time.Time, err error) {
 	if !v.last {
@@ -67,7 +67,7 @@ func (l *Log) addTrust(s *segment, from, to int64, modified time.Time) {
 	}
 }
 
-// distrust() makes the next reader verify the checksums in the segment that holds offset.
+// distrust makes the next reader verify the checksums in the segment that holds offset.
 func (l *Log) distrust(offset wire.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

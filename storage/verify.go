@@ -132,7 +132,7 @@ func (v *verifier) file(name string, last bool) error {
 	}
 }
 
-// segment() verifies all batches of a segment. After an invalid batch it continues with the next valid one.
+// segment verifies all batches of a segment. After an invalid batch it continues with the next valid one.
 func (v *verifier) segment(f File, name string, size int64, last bool) error {
 	base := baseOf(name)
 	switch dir := filepath.Dir(name); {
@@ -278,7 +278,7 @@ func (v *verifier) times(f File, name string, size int64) error {
 	})
 }
 
-// aborted() compares an index of aborted transactions with the markers in its segment. It checks only the markers and
+// aborted compares an index of aborted transactions with the markers in its segment. It checks only the markers and
 // entries below the offset of the newest producer snapshot. Later entries may be missing in the file: the broker keeps
 // them in memory until the next snapshot, and recovery finds these transactions in the batches.
 func (v *verifier) aborted(f File, name string, size int64) error {
@@ -332,7 +332,7 @@ func (v *verifier) expectAborted(name string, upTo wire.Offset) (map[wire.Offset
 	for {
 		h, err := w.header()
 		if err != nil || h.BaseOffset >= upTo {
-			return expected, nil // if the segment is damaged, segment() has reported the damage
+			return expected, nil // if the segment is damaged, segment has reported the damage
 		}
 		if ofTransaction(&h) {
 			m, err := w.marker(&h)

@@ -203,7 +203,7 @@ func (w *WAL) snapshot(s WALSnapshot, hardState []byte, replaces bool) error {
 	return nil
 }
 
-// roll() begins a new segment. If the parameter "replaces" is true, the entries in all earlier segments become invalid.
+// roll begins a new segment. If the parameter "replaces" is true, the entries in all earlier segments become invalid.
 func (w *WAL) roll(replaces bool) error {
 	sequence := w.segments[len(w.segments)-1].sequence + 1
 	if err := w.file.Close(); err != nil {
@@ -224,7 +224,7 @@ func (w *WAL) Close() error {
 	return err
 }
 
-// fail() marks the WAL as broken. All later calls return the error.
+// fail marks the WAL as broken. All later calls return the error.
 func (w *WAL) fail(what string, err error) error {
 	w.err = fmt.Errorf("metadata log: %s in %s: %w", what, w.dir, err)
 	return w.err

@@ -105,7 +105,7 @@ func walScript(rng *rand.Rand, calls int) []walCall {
 	return script
 }
 
-// play() makes the calls until one fails, and returns how many succeeded.
+// play makes the calls until one fails, and returns how many succeeded.
 func play(fsys storage.FS, script []walCall) (done int, err error) {
 	w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	if err != nil {

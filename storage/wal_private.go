@@ -20,7 +20,7 @@ type permissionFS interface {
 	Chmod(name string, mode fs.FileMode) error
 }
 
-// restrict() removes the permissions of other users from the metadata log, and from old metadata logs beside it. Earlier
+// restrict removes the permissions of other users from the metadata log, and from old metadata logs beside it. Earlier
 // versions created these files readable for all users.
 func (w *WAL) restrict() error {
 	fsys, ok := w.fsys.(permissionFS)

@@ -19,7 +19,7 @@ func (w *WAL) segmentFile(sequence uint64) string {
 	return filepath.Join(w.dir, fmt.Sprintf("%020d%s", sequence, walSegmentSuffix))
 }
 
-// recover() reads all files before it changes anything. Then it truncates an unfinished frame at the end of the last
+// recover reads all files before it changes anything. Then it truncates an unfinished frame at the end of the last
 // segment. If this is the segment's first frame, it removes the segment. Finally, it writes and syncs the last valid
 // frame again, since this frame may be in the page cache only.
 func (w *WAL) recover() (WALState, error) {
@@ -48,7 +48,7 @@ type walFound struct {
 	size      int64 // size of the valid part of the last segment
 }
 
-// read() reads all files, and changes nothing.
+// read reads all files, and changes nothing.
 func (w *WAL) read() (found walFound, err error) {
 	var snapshots bool
 	if found.sequences, snapshots, err = w.list(); err != nil {
@@ -79,7 +79,7 @@ func (w *WAL) read() (found walFound, err error) {
 	return found, err
 }
 
-// list() returns the numbers of the segments, and whether there is a snapshot.
+// list returns the numbers of the segments, and whether there is a snapshot.
 func (w *WAL) list() (sequences []uint64, snapshots bool, err error) {
 	entries, err := w.fsys.ReadDir(w.dir)
 	if err != nil {
@@ -98,8 +98,8 @@ func (w *WAL) list() (sequences []uint64, snapshots bool, err error) {
 	return sequences, snapshots, nil
 }
 
-// replay() adds a segment to r and returns the position where its frames end. If the first frame of the last segment is
-// torn, a crash interrupted the creation of this segment, and replay() does not add it.
+// replay adds a segment to r and returns the position where its frames end. If the first frame of the last segment is
+// torn, a crash interrupted the creation of this segment, and replay does not add it.
 func (w *WAL) replay(r *walReplay, content []byte, sequence uint64, last bool) (int64, error) {
 	damage := func(position int64, reason string) error {
 		return &WALDamage{File: w.segmentFile(sequence), Position: position, Reason: reason}
@@ -154,7 +154,7 @@ type walReplay struct {
 	tailAt int64
 }
 
-// add() updates the replayed state with the next frame of the metadata log. isFirst says whether the frame is the first one of a
+// add updates the replayed state with the next frame of the metadata log. isFirst says whether the frame is the first one of a
 // segment.
 func (r *walReplay) add(f *walFrame, sequence uint64, isFirst bool) error {
 	if f.hardState != nil {
@@ -187,14 +187,14 @@ func (r *walReplay) add(f *walFrame, sequence uint64, isFirst bool) error {
 	return nil
 }
 
-// voidWALSegments marks segments whose entries were replaced by a snapshot, so that prune() removes them.
+// voidWALSegments marks segments whose entries were replaced by a snapshot, so that prune removes them.
 func voidWALSegments(segments []walSegment) {
 	for i := range segments {
 		segments[i].maxIndex = 0
 	}
 }
 
-// after() returns the entries that follow an index. It returns false if entries directly after the index are missing.
+// after returns the entries that follow an index. It returns false if entries directly after the index are missing.
 func (r *walReplay) after(index uint64) ([]WALEntry, bool) {
 	if len(r.entries) == 0 {
 		return nil, true

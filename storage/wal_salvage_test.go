@@ -30,7 +30,7 @@ func wasStateOf(script []walCall, left walModel) bool {
 	return false
 }
 
-// flip() changes one bit of a file. The function in the parameter "at" gets the size of the file, and returns the position of
+// flip changes one bit of a file. The function in the parameter "at" gets the size of the file, and returns the position of
 // the byte to change.
 func flip(t *testing.T, fsys *crashfs.FS, name string, at func(size int64) int64) {
 	t.Helper()

@@ -26,7 +26,7 @@ func (w *WAL) beginSegment(sequence uint64, afterSnapshot bool) error {
 	return w.fsys.SyncDir(w.dir)
 }
 
-// encode() returns prefix followed by the encoded frame. The caller must write the result at the end of the current segment.
+// encode returns prefix followed by the encoded frame. The caller must write the result at the end of the current segment.
 // The result is valid until the next call.
 func (w *WAL) encode(prefix []byte, f *walFrame) []byte {
 	const keptBytes = 1 << 20
@@ -38,7 +38,7 @@ func (w *WAL) encode(prefix []byte, f *walFrame) []byte {
 	return w.buffer
 }
 
-// write() durably writes bytes at the end of the current segment.
+// write durably writes bytes at the end of the current segment.
 func (w *WAL) write(b []byte) error {
 	if _, err := w.file.WriteAt(b, w.size); err != nil {
 		return err
@@ -71,7 +71,7 @@ func (w *WAL) readSnapshot(m walSnapshotID) (WALSnapshot, error) {
 	return s, nil
 }
 
-// prune() removes the segments whose entries are all covered by the oldest snapshot in w.snapshots, and all snapshot files
+// prune removes the segments whose entries are all covered by the oldest snapshot in w.snapshots, and all snapshot files
 // that are not in w.snapshots. The removal of each segment is durable before the next one is removed, since a gap between
 // segments counts as damage.
 func (w *WAL) prune() error {

@@ -38,7 +38,7 @@ func (w *WAL) verify() (damages []Damage, err error) {
 		err = lost
 	}
 	if err != nil {
-		err = report(err) // not in the return statement, because report() may change damages
+		err = report(err) // not in the return statement, because report may change damages
 		return damages, err
 	}
 	if len(found.sequences) == 0 {

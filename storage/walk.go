@@ -57,7 +57,7 @@ const (
 
 var windows = sync.Pool{New: func() any { return new([scanWindow]byte) }}
 
-// The type walker steps through the batches of a segment. It begins at a position where a batch is known to begin. It reads
+// walker steps through the batches of a segment. It begins at a position where a batch is known to begin. It reads
 // headers and, on request, verifies checksums. It keeps only one window of the file in memory.
 type walker struct {
 	cursor          // the current batch
@@ -76,7 +76,7 @@ type walker struct {
 	segment *segment
 }
 
-// The type cursor says where a batch begins, and what the walker knows from the batch before it.
+// cursor says where a batch begins, and what the walker knows from the batch before it.
 type cursor struct {
 	pos   int64            // position of the batch in the file
 	next  wire.Offset      // smallest valid base offset of the batch
@@ -90,18 +90,18 @@ func newWalker(r io.ReaderAt, base wire.Offset, limit int64, step int) *walker {
 	return &w
 }
 
-// walk() is like newWalker, but for a segment of the log. The walker then also compares the last batch with the end of the segment.
-// Each fetch calls walk(), so it must stay small enough to be inlined: then the walker needs no allocation.
+// walk is like newWalker, but for a segment of the log. The walker then also compares the last batch with the end of the segment.
+// Each fetch calls walk, so it must stay small enough to be inlined: then the walker needs no allocation.
 func (l *Log) walk(r io.ReaderAt, s *segment, limit int64, step int) *walker {
 	w := walker{r: r, limit: limit, step: step, log: l, segment: s}
 	w.begin()
 	return &w
 }
 
-// begin() takes a window from the pool, and moves to the first batch.
+// begin takes a window from the pool, and moves to the first batch.
 func (w *walker) begin() {
 	if w.segment != nil {
-		w.base = w.segment.base // not in walk(), which would become too large to be inlined
+		w.base = w.segment.base // not in walk, which would become too large to be inlined
 	}
 	w.window = windows.Get().(*[scanWindow]byte)
 	w.skipTo(0, w.base)
@@ -132,10 +132,10 @@ func (w *walker) skipToEntry(entry indexEntry) error {
 	return nil
 }
 
-// close() returns the window to the pool.
+// close returns the window to the pool.
 func (w *walker) close() { windows.Put(w.window) }
 
-// bytes() returns one or more bytes of the file from a position on. It reads the file if the window does not have this
+// bytes returns one or more bytes of the file from a position on. It reads the file if the window does not have this
 // position.
 func (w *walker) bytes(at int64) ([]byte, error) {
 	if at < w.at || at >= w.at+int64(w.have) {
@@ -156,7 +156,7 @@ func (w *walker) fill(at int64) error {
 	return nil
 }
 
-// header() returns the batch header at the current position. It returns io.EOF at the end of the file, a readError if the
+// header returns the batch header at the current position. It returns io.EOF at the end of the file, a readError if the
 // disk fails, and any other error if the bytes are not a valid batch at this place. The leader epoch may be damaged: see
 // epoch_repair.go. If the bytes are invalid, the walker is at the damaged batch afterwards. This may be the previous batch:
 // see walk_blame.go.
@@ -171,7 +171,7 @@ func (w *walker) header() (record.Header, error) {
 	return w.blamePrevious(h, err)
 }
 
-// parse() is like header(), but looks only at the header at the current position.
+// parse is like header, but looks only at the header at the current position.
 func (w *walker) parse() (record.Header, error) {
 	if w.pos >= w.limit {
 		return record.Header{}, io.EOF
@@ -204,7 +204,7 @@ func (w *walker) parse() (record.Header, error) {
 	return h, nil
 }
 
-// verify() returns an error if the checksum of the current batch is wrong. h is the header of this batch.
+// verify returns an error if the checksum of the current batch is wrong. h is the header of this batch.
 func (w *walker) verify(h *record.Header) error {
 	sum := uint32(0)
 	end := w.pos + int64(h.Size())
@@ -223,7 +223,7 @@ func (w *walker) verify(h *record.Header) error {
 	return nil
 }
 
-// marker() returns the transaction marker in the current batch, whose header is h. It returns nil if the batch has no
+// marker returns the transaction marker in the current batch, whose header is h. It returns nil if the batch has no
 // marker, for example because compaction has removed it.
 func (w *walker) marker(h *record.Header) (*record.Marker, error) {
 	if h.Size() > maxMarkerBytes {
@@ -251,13 +251,13 @@ func markerIn(batch []byte) *record.Marker {
 // maxMarkerBytes is more than the size of any batch with a transaction marker.
 const maxMarkerBytes = 256
 
-// advance() moves to the next batch; h is the header of the current one.
+// advance moves to the next batch; h is the header of the current one.
 func (w *walker) advance(h *record.Header) {
 	w.previous = w.cursor
 	w.cursor = cursor{pos: w.pos + int64(h.Size()), next: h.NextOffset(), epoch: h.LeaderEpoch}
 }
 
-// seek() moves to the first batch that holds the given offset or comes after this offset. It returns io.EOF if there is none. It
+// seek moves to the first batch that holds the given offset or comes after this offset. It returns io.EOF if there is none. It
 // does not verify the checksum of this batch. But if the offset lies in a gap, it reads and verifies the whole batch before the gap.
 func (w *walker) seek(offset wire.Offset) (record.Header, error) {
 	for {

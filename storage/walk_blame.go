@@ -45,7 +45,7 @@ func (w *walker) checkOverlap(h *record.Header) error {
 	return nil
 }
 
-// following() returns the offset that follows the current batch, whose header is h: the base offset of the next batch, or
+// following returns the offset that follows the current batch, whose header is h: the base offset of the next batch, or
 // the end of the segment. It returns wire.NoOffset if this offset is unknown, or if no valid header follows.
 func (w *walker) following(h *record.Header) (wire.Offset, error) {
 	at, limit := w.pos+int64(h.Size()), w.limit
@@ -74,7 +74,7 @@ func (w *walker) following(h *record.Header) (wire.Offset, error) {
 	return wire.NoOffset, nil
 }
 
-// extent() returns the size of a segment in bytes, and the offset where the segment ends. This offset is wire.NoOffset if
+// extent returns the size of a segment in bytes, and the offset where the segment ends. This offset is wire.NoOffset if
 // the segment was removed, or if it is the last one and recovery still searches for its end.
 func (l *Log) extent(s *segment) (size int64, end wire.Offset) {
 	l.mu.RLock()

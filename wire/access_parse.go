@@ -10,7 +10,7 @@ import (
 
 // This file reads the names of users, resources and hosts as people write them on the command line and on the console.
 
-// The constant everything stands for all users, resources or hosts.
+// everything stands for all users, resources or hosts.
 const everything = "*"
 
 // ParseUser returns the name of a user. The text can also be a principal as in ACLs, such as User:alice.

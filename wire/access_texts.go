@@ -37,7 +37,7 @@ func ByOperation(uses []ResourceUse) (all []OperationUse) {
 	return all
 }
 
-// maxShownResources is the maximum number of resources that PermissionText() lists for each operation.
+// maxShownResources is the maximum number of resources that PermissionText lists for each operation.
 const maxShownResources = 5
 
 // PermissionText returns permissions as in "read topic orders, group billing; write topic paid". If more is true, the text says

@@ -50,7 +50,7 @@ type ConnectedClient struct {
 	Since       time.Time     // start of its oldest connection
 	Brokers     []BrokerID    // brokers that it is connected to, sorted
 	Connections int           // number of its connections
-	Needs       []ResourceUse // permissions for all that it has done, sorted by resource; see needs()
+	Needs       []ResourceUse // permissions for all that it has done, sorted by resource; see needs
 	MoreNeeds   bool          // it may need more permissions: the brokers do not remember all that it has done
 }
 
@@ -102,7 +102,7 @@ func MergeClients(lists []ClientList) []ConnectedClient {
 	return clients
 }
 
-// needs() returns the permissions for all operations of a client. It omits these permissions:
+// needs returns the permissions for all operations of a client. It omits these permissions:
 //
 //   - A permission that is included in another permission of the client (Operation.IncludedIn).
 //   - IdempotentWrite on the cluster, if the client writes to a topic.

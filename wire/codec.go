@@ -80,7 +80,7 @@ func (e *Encoder) finish() []byte {
 	return b
 }
 
-// open() starts a struct, and returns its position. Once all fields are written, close() writes their number there.
+// open starts a struct, and returns its position. Once all fields are written, close writes their number there.
 func (e *Encoder) open() (start int) {
 	e.out.b = append(e.out.b, 0)
 	return len(e.out.b) - 1
@@ -115,10 +115,10 @@ func (e *Encoder) optional(s *string) {
 	e.string(*s)
 }
 
-// millis() encodes a duration in milliseconds. Negative durations have no meaning, and are encoded as 0.
+// millis encodes a duration in milliseconds. Negative durations have no meaning, and are encoded as 0.
 func (e *Encoder) millis(d time.Duration) { e.int(max(d.Milliseconds(), 0)) }
 
-// moment() encodes a time in milliseconds since 1970, and the zero time as -1.
+// moment encodes a time in milliseconds since 1970, and the zero time as -1.
 func (e *Encoder) moment(t time.Time) {
 	if t.IsZero() {
 		e.int(-1)
@@ -127,7 +127,7 @@ func (e *Encoder) moment(t time.Time) {
 	e.int(t.UnixMilli())
 }
 
-// failure() encodes err as nil or as [code, sentence].
+// failure encodes err as nil or as [code, sentence].
 func (e *Encoder) failure(err error) {
 	if err == nil {
 		e.nothing()
@@ -206,11 +206,11 @@ func (d *Decoder) fail(err error) {
 	}
 }
 
-// more() reports whether the current array has another field. Messages of older versions lack the fields that were appended
+// more reports whether the current array has another field. Messages of older versions lack the fields that were appended
 // later.
 func (d *Decoder) more() bool { return d.err == nil && d.left > 0 }
 
-// next() starts to read the next value of the current array. It returns false if there is none, or after an error.
+// next starts to read the next value of the current array. It returns false if there is none, or after an error.
 func (d *Decoder) next() bool {
 	if d.err != nil {
 		return false
@@ -223,8 +223,8 @@ func (d *Decoder) next() bool {
 	return true
 }
 
-// open() starts to read an array, and returns its number of values. The second result is the number of unread values in
-// the enclosing array. The caller passes this result to close().
+// open starts to read an array, and returns its number of values. The second result is the number of unread values in
+// the enclosing array. The caller passes this result to close.
 func (d *Decoder) open() (n, outer int) {
 	if !d.next() {
 		return 0, d.left
@@ -246,7 +246,7 @@ func (d *Decoder) open() (n, outer int) {
 	return n, outer
 }
 
-// close() ends an array. It skips the fields that a newer version has appended.
+// close ends an array. It skips the fields that a newer version has appended.
 func (d *Decoder) close(outer int) {
 	for d.more() {
 		d.left--
@@ -255,7 +255,7 @@ func (d *Decoder) close(outer int) {
 	d.left = outer
 }
 
-// skip() skips one value of any type. It does not recurse, so an array with a million nested arrays cannot overflow the
+// skip skips one value of any type. It does not recurse, so an array with a million nested arrays cannot overflow the
 // stack.
 func (d *Decoder) skip() {
 	for left := int64(1); left > 0 && d.err == nil; left-- {
@@ -295,7 +295,7 @@ func (d *Decoder) skipOne() int64 {
 	return int64(n)
 }
 
-// advance() skips n bytes and returns them. The result is a part of the decoder's input, not a copy.
+// advance skips n bytes and returns them. The result is a part of the decoder's input, not a copy.
 func (d *Decoder) advance(n int) []byte {
 	if d.err != nil || n <= 0 {
 		return nil
@@ -345,7 +345,7 @@ func (d *Decoder) int64() int64 {
 	return n
 }
 
-// float() reads a number with or without a fraction.
+// float reads a number with or without a fraction.
 func (d *Decoder) float() float64 {
 	if !d.next() {
 		return 0
@@ -358,7 +358,7 @@ func (d *Decoder) float() float64 {
 	return v
 }
 
-// integer() reads a number and checks that it fits in a T.
+// integer reads a number and checks that it fits in a T.
 func integer[T ~int8 | ~int16 | ~int32 | ~int64 | ~int | ~uint8 | ~uint32](d *Decoder) T {
 	n := d.int64()
 	if int64(T(n)) != n {
@@ -368,7 +368,7 @@ func integer[T ~int8 | ~int16 | ~int32 | ~int64 | ~int | ~uint8 | ~uint32](d *De
 	return T(n)
 }
 
-// length() reads a number from 0 to the largest int32.
+// length reads a number from 0 to the largest int32.
 func (d *Decoder) length() int {
 	n := d.int64()
 	if n < 0 || n > math.MaxInt32 {
@@ -378,7 +378,7 @@ func (d *Decoder) length() int {
 	return int(n)
 }
 
-// bytes() reads a string or binary value. The result is a part of the decoder's input, not a copy.
+// bytes reads a string or binary value. The result is a part of the decoder's input, not a copy.
 func (d *Decoder) bytes() []byte {
 	if !d.next() {
 		return nil
@@ -430,7 +430,7 @@ func (d *Decoder) moment() time.Time {
 	return time.Time{}
 }
 
-// failure() decodes an error that Encoder.failure has encoded.
+// failure decodes an error that Encoder.failure has encoded.
 func (d *Decoder) failure() error {
 	if d.isNil() {
 		return nil

@@ -8,7 +8,7 @@ type FetchRequest struct {
 	MinBytes   int
 	MaxBytes   int // largest size of the records of all partitions together
 	Isolation  IsolationLevel
-	Partitions []Fetch // the fields Isolation, AtLeastOne, Rack and Listener of a Fetch are not encoded; decode() copies Isolation from the request
+	Partitions []Fetch // the fields Isolation, AtLeastOne, Rack and Listener of a Fetch are not encoded; decode copies Isolation from the request
 }
 
 // minFetchBytes is the smallest encoded size of a Fetch, with array header, topic id, partition, offset and MaxBytes.
@@ -122,7 +122,7 @@ func (d *Decoder) epochEnd() *EpochEnd {
 	return end
 }
 
-// structs() reads an array of structs. Each struct takes at least minBytes. If the remaining bytes are too few for the number
+// structs reads an array of structs. Each struct takes at least minBytes. If the remaining bytes are too few for the number
 // of structs, reading fails before memory is allocated.
 func structs[T any](d *Decoder, minBytes int, fields func(*T)) []T {
 	n, outer := d.open()

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The type wide has more fields than the short encoding of an array allows.
+// wide has more fields than the short encoding of an array allows.
 type wide struct{ numbers [300]int32 }
 
 func (m *wide) fields(c *codec) {

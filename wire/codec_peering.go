@@ -169,7 +169,7 @@ var peerKindNames = map[Kind]string{
 	KindShareFigures: "share_figures",
 }
 
-// unsigned() appends a number that may use all 64 bits.
+// unsigned appends a number that may use all 64 bits.
 func (e *Encoder) unsigned(n uint64) { _ = e.pack.EncodeUint(n) }
 
 func (e *Encoder) bytes(b []byte) {
@@ -177,7 +177,7 @@ func (e *Encoder) bytes(b []byte) {
 	e.out.b = append(e.out.b, b...)
 }
 
-// unsigned() reads a number that may use all 64 bits.
+// unsigned reads a number that may use all 64 bits.
 func (d *Decoder) unsigned() uint64 {
 	if d.err == nil && d.left > 0 && d.in.at < len(d.in.b) && d.in.b[d.in.at] == msgpcode.Uint64 {
 		d.left--

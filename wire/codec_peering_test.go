@@ -57,7 +57,7 @@ func frameOf(b []byte) *Buffer {
 	return frame
 }
 
-// held() returns the number of holders of the message's Buffer, or 0 without a Buffer. It also sets the field Buffer to
+// held returns the number of holders of the message's Buffer, or 0 without a Buffer. It also sets the field Buffer to
 // nil, so that messages can be compared.
 func held(m PeerMessage) (holders int32) {
 	_, buffer := PeerPayload(m)

@@ -50,7 +50,7 @@ func (m *ProduceReply) decode(d *Decoder) {
 	m.Leader = d.leader()
 }
 
-// leader() encodes a LeaderHint as nil or [broker, leader epoch]. After a success it writes nil, because the client needs
+// leader encodes a LeaderHint as nil or [broker, leader epoch]. After a success it writes nil, because the client needs
 // no hint.
 func (e *Encoder) leader(err error, h LeaderHint) {
 	if err == nil || h.Broker == NoBroker {

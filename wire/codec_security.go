@@ -164,7 +164,7 @@ func (e *QuotaEntry) fields(c *codec) {
 	list(c, &e.Values)
 }
 
-// fields() encodes nil instead of the name if p.Default is set. Such a part stands for all names without a quota of their own.
+// fields encodes nil instead of the name if p.Default is set. Such a part stands for all names without a quota of their own.
 func (p *QuotaEntityPart) fields(c *codec) {
 	text(c, &p.Type)
 	if named := c.present(!p.Default); named {

@@ -18,7 +18,7 @@ import (
 
 var someTopic = TopicID{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 
-// samples() returns at least one message of each type. Fields have different values, so that a test notices swapped fields.
+// samples returns at least one message of each type. Fields have different values, so that a test notices swapped fields.
 func samples() map[string]Message {
 	refused := &CodedError{Code: NotLeaderOrFollower, Message: "broker 2 leads it"}
 	entries := []ConfigEntry{{
@@ -224,7 +224,7 @@ func TestFrameWithInvalidHeadIsRefused(t *testing.T) {
 	}
 }
 
-// The type zeros is an endless stream of zero bytes.
+// zeros is an endless stream of zero bytes.
 type zeros struct{ read int } // number of bytes that were read
 
 func (z *zeros) Read(p []byte) (int, error) {
@@ -321,7 +321,7 @@ func TestProtocolPageShowsEncodingOfExamples(t *testing.T) {
 	}
 }
 
-// dump() formats bytes like the examples in PROTOCOL.md.
+// dump formats bytes like the examples in PROTOCOL.md.
 func dump(b []byte) string {
 	var s strings.Builder
 	for line := range slices.Chunk(b, 16) {

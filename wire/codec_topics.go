@@ -37,7 +37,7 @@ func (t *NewTopic) fields(c *codec) {
 	list(c, &t.Configs)
 }
 
-// replicas() writes or reads assignments of replicas to brokers. An assignment has a list of brokers for each partition.
+// replicas writes or reads assignments of replicas to brokers. An assignment has a list of brokers for each partition.
 func replicas(c *codec, assignments ...*[][]BrokerID) {
 	for _, a := range assignments {
 		elements(c, a, func(c *codec, ids *[]BrokerID) { numbers(c, ids) })

@@ -9,10 +9,10 @@ type DiskGrowth struct {
 }
 
 const (
-	// minGrowthTime is the shortest history from which FullIn() makes a forecast. In a shorter history, one new segment would
+	// minGrowthTime is the shortest history from which FullIn makes a forecast. In a shorter history, one new segment would
 	// distort the forecast.
 	minGrowthTime = 10 * time.Minute
-	// maxForecast is the longest time for which FullIn() makes a forecast.
+	// maxForecast is the longest time for which FullIn makes a forecast.
 	maxForecast = 365 * 24 * time.Hour
 )
 

@@ -116,7 +116,7 @@ type Parking struct {
 	ring Spot // sentinel of the circular list of parked Spots
 }
 
-// Enter parks s. From then on, Passed() wakes s if the high watermark is above offset, and All() wakes s in any case. If s is
+// Enter parks s. From then on, Passed wakes s if the high watermark is above offset, and All wakes s in any case. If s is
 // already parked in p, Enter only replaces its offset.
 func (p *Parking) Enter(s *Spot, offset Offset) {
 	if s.parking != p {

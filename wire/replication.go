@@ -21,7 +21,7 @@ type Produce struct {
 	// Transaction is the transactional id of the producer if the batches belong to a transaction, otherwise "".
 	Transaction        TransactionalID
 	TransactionVersion TransactionVersion
-	// The field Also has all partitions that the producer's request writes to in this transaction. With this list, the
+	// Also has all partitions that the producer's request writes to in this transaction. With this list, the
 	// coordinator adds them to the transaction in one step (AddPartitions.Also). The list may be nil.
 	Also []TopicNamePartition
 

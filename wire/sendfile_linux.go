@@ -24,7 +24,7 @@ func SendfileSocket(c net.Conn) syscall.RawConn {
 
 // SendFile writes a header and the records r to a socket. The kernel takes the records directly from the file with the
 // descriptor fd. Connections share this descriptor, so SendFile cannot use the descriptor's own position. It passes r.Position
-// to each sendfile call instead. After each system call that has sent bytes, SendFile calls wrote() with their number.
+// to each sendfile call instead. After each system call that has sent bytes, SendFile calls wrote with their number.
 //
 // After an error, r is the part of the records that was not sent. If NoSendfile reports true for the error, the header was
 // sent, and the caller can send r in another way. After any other error, the caller must close the connection, since the

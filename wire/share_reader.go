@@ -86,7 +86,7 @@ func (r *ShareReader) mayFetch(i int) bool {
 	return err == nil
 }
 
-// fetch() requests records from one partition. It returns true if it has got some.
+// fetch requests records from one partition. It returns true if it has got some.
 func (r *ShareReader) fetch(ctx context.Context, i int) bool {
 	q := r.Fetch
 	q.TopicPartition, q.Await = r.Partitions[i], r.waiter.Spot(i)

@@ -38,7 +38,7 @@ func (s *fakeShares) ShareAcknowledge(q *ShareAcknowledge) func(context.Context)
 
 func (*fakeShares) ShareLockDuration(GroupID) time.Duration { return time.Second }
 
-// read() runs a ShareReader that waits for up to a minute.
+// read runs a ShareReader that waits for up to a minute.
 func (s *fakeShares) read(t *testing.T, stopping <-chan struct{}) (results []ShareResult, took time.Duration) {
 	t.Helper()
 	r := &ShareReader{Backend: s, Partitions: make([]TopicPartition, len(s.parked)), Check: func(TopicID) error {

@@ -82,7 +82,7 @@ type AddPartitions struct {
 	// transaction.
 	VerifyOnly bool
 	Version    TransactionVersion
-	// The field Also may have all partitions of a produce request. In TransactionV2, the leader of each of these
+	// Also may have all partitions of a produce request. In TransactionV2, the leader of each of these
 	// partitions sends AddPartitions. The first AddPartitions adds all partitions in this field, so the coordinator appends only one
 	// record to its log. The coordinator ignores partitions in this field that do not exist. The reply has no results for this field.
 	Also []TopicNamePartition

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type pending is an entry that the controller has proposed and not applied yet, with the answers that wait for the
+// pending is an entry that the controller has proposed and not applied yet, with the answers that wait for the
 // entry. The first answer belongs to the command that wrote the entry. The other answers belong to later commands that
 // changed nothing. They wait too, because they may describe metadata that the entry changes.
 type pending struct {
@@ -18,7 +18,7 @@ type pending struct {
 	answers []answer
 }
 
-// The type answer is the reply to a command. The controller sends it once all metadata that the reply describes is
+// answer is the reply to a command. The controller sends it once all metadata that the reply describes is
 // committed.
 type answer struct {
 	propose *propose
@@ -77,7 +77,7 @@ func (c *controller) takeReached() (replies []func()) {
 	return replies
 }
 
-// abandon() answers all waiting callers after this controller has stopped leading. If a reply waits for an entry in the
+// abandon answers all waiting callers after this controller has stopped leading. If a reply waits for an entry in the
 // log, the outcome of the command is unknown, because the next leader may commit the entry. All other commands are
 // refused.
 func (c *controller) abandon(ctx actor.Context) {

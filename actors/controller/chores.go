@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type chores is the state of the changes that the controller makes without a request:
+// chores is the state of the changes that the controller makes without a request:
 //
 //   - It completes reassignments.
 //   - It elects leaders for partitions without one, from the replicas that have reported the ends of their logs.

@@ -85,7 +85,7 @@ func (c *Client) RequestError(command metadata.Command, answered func(error)) {
 const reportPause = time.Second
 
 // Report sends a command that reports an event on this broker, and retries until the controller has answered. Another
-// goroutine then calls done(), also if the controller has refused the command.
+// goroutine then calls done, also if the controller has refused the command.
 func (c *Client) Report(command metadata.Command, done func()) {
 	c.RequestError(command, func(err error) {
 		if err != nil && wire.Code(err).Retriable() && !c.sys.IsEnding() {
@@ -260,7 +260,7 @@ func (c *controllerRef) clear() {
 	c.pid = nil
 }
 
-// get() returns the controller actor and a channel that is closed when this actor has stopped. pid is nil if no
+// get returns the controller actor and a channel that is closed when this actor has stopped. pid is nil if no
 // controller actor runs.
 func (c *controllerRef) get() (stopped <-chan struct{}, pid *actor.PID) {
 	c.mu.Lock()

@@ -22,7 +22,7 @@ type proposeRemote struct {
 // dropProposal reports that the caller of a proposeRemote no longer waits for the reply.
 type dropProposal struct{ id uint64 }
 
-// The type commands is the actor that sends commands to the controller actors of other brokers, and passes the replies to
+// commands is the actor that sends commands to the controller actors of other brokers, and passes the replies to
 // the callers.
 //
 // The controller actor of another broker replies at most once: there is no reply if that actor stops or the link breaks.
@@ -39,7 +39,7 @@ func newCommands(sys *system.System, local *controllerRef) *commands {
 	return &commands{sys: sys, local: local, outstanding: make(map[uint64]outstanding), watched: make(map[string]bool)}
 }
 
-// The type outstanding is a command that was sent to another broker, and has no reply yet.
+// outstanding is a command that was sent to another broker, and has no reply yet.
 type outstanding struct {
 	*proposeRemote
 	address string // address of that broker in the actor runtime

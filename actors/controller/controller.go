@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type controller is the actor that runs this broker's raft node for the metadata log. The raft node is a voter, a
+// controller is the actor that runs this broker's raft node for the metadata log. The raft node is a voter, a
 // learner, or neither. If it is neither, the broker is an observer: it fetches the committed log from other brokers.
 // While the raft node leads, this actor is the controller of the cluster: it decides commands and writes the resulting
 // records to the log.
@@ -316,7 +316,7 @@ func (c *controller) onPropose(ctx actor.Context, msg *propose) {
 	}
 }
 
-// alone() returns whether this broker is the only voter. While the log is not open yet, the voters are unknown, and the
+// alone returns whether this broker is the only voter. While the log is not open yet, the voters are unknown, and the
 // result is true. So the controller holds commands during that time, and does not refuse them.
 func (c *controller) alone() bool {
 	return c.node == nil || len(c.confState.GetVoters()) == 1 && c.confState.GetVoters()[0] == c.cfg.raftID
@@ -333,7 +333,7 @@ func (c *controller) registerFenced(msg *propose) {
 	}
 }
 
-// fail() ends the controller and sends the error to the broker actor. The broker actor passes it to its Supervisor, which
+// fail ends the controller and sends the error to the broker actor. The broker actor passes it to its Supervisor, which
 // decides whether to start a new controller actor.
 //
 // The Supervisor also stops the actor of the failed controller. If the controller stopped its own actor, the runtime

@@ -123,7 +123,7 @@ func startControllerIn(t testing.TB, sys *system.System, cfg controllerConfig) *
 	return r
 }
 
-// stop() stops the controller and waits until its files are closed.
+// stop stops the controller and waits until its files are closed.
 func (r *controllerRun) stop() {
 	r.sys.Stop(r.pid)
 	<-r.stopped
@@ -136,7 +136,7 @@ func (r *controllerRun) propose(c metadata.Command) <-chan proposed {
 	return reply
 }
 
-// ask() sends a command and returns the reply. If the controller stops without a reply, ask() returns NotController.
+// ask sends a command and returns the reply. If the controller stops without a reply, ask returns NotController.
 func (r *controllerRun) ask(c metadata.Command) (any, error) {
 	return r.await(r.propose(c))
 }
@@ -230,7 +230,7 @@ func TestControllerRepliesOnceImageShowsEffectOfCommand(t *testing.T) {
 
 func TestAnsweredCommandsSurviveAPowerCut(t *testing.T) {
 	const commands = 40
-	// load() sends commands, four at a time, and returns the features whose command was answered.
+	// load sends commands, four at a time, and returns the features whose command was answered.
 	load := func(fsys storage.FS) (answered []string) {
 		r := startController(t, controllerTestConfig(fsys))
 		var waiting []<-chan proposed

@@ -39,7 +39,7 @@ func NewDisks(fsys storage.FS, dirs []*storage.Dir, offline []string, maxLag tim
 	return d
 }
 
-// healthy() returns false if a disk hangs or fails: its directory has had no successful probe for more than
+// healthy returns false if a disk hangs or fails: its directory has had no successful probe for more than
 // probePatience. Directories that are offline do not count.
 func (d *Disks) healthy(now time.Time) bool {
 	for i, dir := range d.dirs {
@@ -50,7 +50,7 @@ func (d *Disks) healthy(now time.Time) bool {
 	return true
 }
 
-// full() returns whether a log directory is full, and takes no more records. Directories that are offline do not count.
+// full returns whether a log directory is full, and takes no more records. Directories that are offline do not count.
 func (d *Disks) full() bool {
 	return slices.ContainsFunc(d.dirs, func(dir *storage.Dir) bool { return dir.Err() == nil && !dir.Writable() })
 }
@@ -74,7 +74,7 @@ func (d *Disks) Troubles() (troubles []string) {
 	return troubles[:min(len(troubles), maxTroubles)]
 }
 
-// probe() writes to a directory every probeInterval, until the directory goes offline or the broker stops.
+// probe writes to a directory every probeInterval, until the directory goes offline or the broker stops.
 func (d *Disks) probe(i int, now func() time.Time, ending <-chan struct{}) {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
@@ -95,7 +95,7 @@ func (d *Disks) probe(i int, now func() time.Time, ending <-chan struct{}) {
 	}
 }
 
-// write() writes and syncs the probe file of a directory.
+// write writes and syncs the probe file of a directory.
 func (d *Disks) write(dir string) error {
 	f, err := d.fsys.OpenFile(filepath.Join(dir, probeFile), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {

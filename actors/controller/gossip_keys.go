@@ -89,7 +89,7 @@ func (r *KeyRotation) Rotate(ctx context.Context, req wire.RotateGossipKey) ([]w
 	return list.Brokers, err
 }
 
-// coordinate() runs a rotation of the gossip key on all brokers. This broker has to be the controller.
+// coordinate runs a rotation of the gossip key on all brokers. This broker has to be the controller.
 func (r *KeyRotation) coordinate(ctx context.Context, req wire.RotateGossipKey) ([]wire.GossipKeys, error) {
 	if !r.rotating.TryLock() {
 		return nil, wire.Errorf(wire.InvalidRequest, "another rotation of the gossip key is under way")
@@ -124,7 +124,7 @@ func (r *KeyRotation) coordinate(ctx context.Context, req wire.RotateGossipKey) 
 	return rings, nil
 }
 
-// used() returns, for each broker, the fingerprint of the key with which the broker encrypts. After an interrupted
+// used returns, for each broker, the fingerprint of the key with which the broker encrypts. After an interrupted
 // rotation, the brokers can encrypt with different keys.
 func (r *KeyRotation) used(ctx context.Context, req wire.RotateGossipKey) ([]string, error) {
 	rings, err := r.step(ctx, req, &wire.GossipKeyStep{Action: wire.LookAtGossipKeys})
@@ -142,7 +142,7 @@ func (r *KeyRotation) used(ctx context.Context, req wire.RotateGossipKey) ([]str
 	return used, nil
 }
 
-// step() makes all registered brokers carry out one step of the rotation. It fails if a broker is fenced, unless the
+// step makes all registered brokers carry out one step of the rotation. It fails if a broker is fenced, unless the
 // request allows that. It also fails if a broker has registered since the new key was added: that broker does not have
 // the key.
 func (r *KeyRotation) step(ctx context.Context, req wire.RotateGossipKey, step *wire.GossipKeyStep) ([]wire.GossipKeys, error) {
@@ -164,7 +164,7 @@ func (r *KeyRotation) step(ctx context.Context, req wire.RotateGossipKey, step *
 	return rings, nil
 }
 
-// ask() makes several brokers carry out one step at the same time. It returns the fingerprints of the keys that each broker
+// ask makes several brokers carry out one step at the same time. It returns the fingerprints of the keys that each broker
 // has afterwards.
 func (r *KeyRotation) ask(ctx context.Context, brokers []wire.BrokerID, step *wire.GossipKeyStep) []wire.GossipKeys {
 	ctx, cancel := context.WithTimeout(ctx, keyStepTime)
@@ -200,7 +200,7 @@ func (r *KeyRotation) askOne(ctx context.Context, id wire.BrokerID, step *wire.G
 	return ring
 }
 
-// take() carries out a step on this broker.
+// take carries out a step on this broker.
 func (r *KeyRotation) take(step *wire.GossipKeyStep) wire.GossipKeys {
 	ring := wire.GossipKeys{Broker: r.sys.Self}
 	if r.Keys == nil {

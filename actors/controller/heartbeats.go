@@ -106,7 +106,7 @@ func (m *membershipActor) onTick(ctx actor.Context) {
 	m.arm(ctx)
 }
 
-// arm() sets the timer of the next heartbeat.
+// arm sets the timer of the next heartbeat.
 func (m *membershipActor) arm(ctx actor.Context) {
 	interval := metadata.HeartbeatInterval
 	if len(m.leaving) > 0 || m.fenced && m.recovered.Load() {
@@ -260,7 +260,7 @@ func (m *membershipActor) onMayStop(ctx actor.Context, controller wire.BrokerID)
 	m.leaving = nil
 }
 
-// hint() stores a hint about another broker, merged with any earlier hint about the same incarnation. Then it sends all hints.
+// hint stores a hint about another broker, merged with any earlier hint about the same incarnation. Then it sends all hints.
 func (m *membershipActor) hint(ctx actor.Context, hint *wire.Hint) {
 	hint.Sender = m.sys.Self
 	if known := m.hints[hint.Broker]; known != nil && known.Incarnation == hint.Incarnation {

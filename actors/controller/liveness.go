@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type overseer is what the controller knows about the health of the brokers. It is unused if the broker runs alone.
+// overseer is what the controller knows about the health of the brokers. It is unused if the broker runs alone.
 //
 // A new controller may receive heartbeats and hints before it can decide commands. It stores them until then.
 type overseer struct {
@@ -86,8 +86,8 @@ func (c *controller) onHeartbeat(ctx actor.Context, msg *wire.Heartbeat) {
 	}
 }
 
-// silent() returns a function that reports whether a broker has sent no heartbeat for a while, and may be dead. If this
-// broker runs alone, silent() returns nil. Another goroutine may call the function.
+// silent returns a function that reports whether a broker has sent no heartbeat for a while, and may be dead. If this
+// broker runs alone, silent returns nil. Another goroutine may call the function.
 func (c *controller) silent() func(wire.BrokerID) bool {
 	live, now := c.overseer.liveness, c.cfg.now()
 	if live == nil {
@@ -136,7 +136,7 @@ func (c *controller) onHint(ctx actor.Context, msg *wire.Hint) {
 	c.oversee(ctx)
 }
 
-// oversee() does the regular work of the controller. It fences dead brokers, chooses the voters (quorum.go), and does
+// oversee does the regular work of the controller. It fences dead brokers, chooses the voters (quorum.go), and does
 // chores such as the return of leaderships to preferred replicas (chores.go).
 func (c *controller) oversee(ctx actor.Context) {
 	now := c.cfg.now()

@@ -26,7 +26,7 @@ type Membership struct {
 	Recovered atomic.Bool
 }
 
-// The type grant is the result of the last reply to a heartbeat.
+// grant is the result of the last reply to a heartbeat.
 type grant struct {
 	until time.Time // end of the lease
 	err   error     // why the controller does not extend the lease, or nil
@@ -38,8 +38,8 @@ type grant struct {
 func NewMembership(sys *system.System) *Membership { return &Membership{sys: sys} }
 
 // Start starts the heartbeats and the probes of the disks, unless the broker runs alone. It makes the membershipActor
-// call leaseEnded() each time that the lease has expired. The parameter "registration" is the command with which this broker
-// registers at its start. The function warnings() returns the warnings for ClusterHealth.
+// call leaseEnded each time that the lease has expired. The parameter "registration" is the command with which this broker
+// registers at its start. The function warnings returns the warnings for ClusterHealth.
 func (m *Membership) Start(client *Client, disks *Disks, registration *metadata.RegisterBroker, warnings func() []string, leaseEnded func()) (err error) {
 	sys := m.sys
 	if sys.Peers == nil {

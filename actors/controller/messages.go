@@ -11,7 +11,7 @@ import (
 
 // This file has the messages of the controller actor and its children, the metadataLog and the snapshotEncoder.
 
-// The type propose asks the controller actor of this broker to decide a command. The actor replies once, or not at all if
+// propose asks the controller actor of this broker to decide a command. The actor replies once, or not at all if
 // it stops before it handles the message. So the sender must also watch the actor.
 type propose struct {
 	command metadata.Command
@@ -25,7 +25,7 @@ type remoteAsker struct {
 	id   uint64 // id of the wire.Propose, which the reply repeats
 }
 
-// The type proposed is the reply to the message propose. If err is nil, the controller has decided the command. This
+// proposed is the reply to the message propose. If err is nil, the controller has decided the command. This
 // broker's metadata image then shows the effect, unless this broker's controller actor has stopped.
 type proposed struct {
 	reply any   // reply of the command itself, which can be an error as well
@@ -37,7 +37,7 @@ type proposed struct {
 	decided        bool // the controller has replied, so the effect of the command is committed, but this broker's image may not show it yet
 }
 
-// refuse() replies with an error. The command was not written to the metadata log.
+// refuse replies with an error. The command was not written to the metadata log.
 func (p *propose) refuse(ctx actor.Context, err error) {
 	if p.reply != nil {
 		p.reply <- proposed{err: err}
@@ -58,7 +58,7 @@ func (p *propose) replyOutcomeUnknown(ctx actor.Context) {
 	}
 }
 
-// awaitIndex makes the broker actor call reached() once this broker's image includes the metadata log up to an index.
+// awaitIndex makes the broker actor call reached once this broker's image includes the metadata log up to an index.
 type awaitIndex struct {
 	index   uint64
 	reached func() // must not block

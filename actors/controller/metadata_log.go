@@ -84,8 +84,8 @@ var errBlankLog = errors.New("if another directory contains " + metadataLogDir +
 	"if the metadata log is lost, start the broker with an empty directory and --join; " +
 	"if there is no other broker, restore " + metadataLogDir + " from a backup, or see 'troupe cluster recover'")
 
-// initialize() writes the first content of a blank log, if this broker founds or joins a cluster. If the broker belongs
-// to a cluster already, a blank log means that entries and votes are lost. In that case, initialize() returns an error.
+// initialize writes the first content of a blank log, if this broker founds or joins a cluster. If the broker belongs
+// to a cluster already, a blank log means that entries and votes are lost. In that case, initialize returns an error.
 func (l *metadataLog) initialize() (storage.WALState, error) {
 	// If this broker remembers a log with its raft id, the controller actor finds the blank log short, and does not use it.
 	lost := l.cfg.others && l.cfg.positions.of(l.cfg.self).RaftID == l.cfg.raftID
@@ -162,7 +162,7 @@ func (l *metadataLog) onFlush(ctx actor.Context) {
 	ctx.Send(ctx.Parent(), &walAppended{messages: messages})
 }
 
-// write() writes the entries and the hard state, and syncs them. It writes nothing if only the commit index has changed.
+// write writes the entries and the hard state, and syncs them. It writes nothing if only the commit index has changed.
 // The new commit index is then written with the next entries, and a crash before that write may lose it.
 func (l *metadataLog) write(entries []storage.WALEntry) error {
 	if len(entries) == 0 && !raft.MustSync(l.hardState, l.written, 0) {
@@ -197,7 +197,7 @@ func (l *metadataLog) onKeepCommit(ctx actor.Context, msg *keepCommit) {
 	l.written = l.hardState
 }
 
-// install() replaces the log with a snapshot from the leader.
+// install replaces the log with a snapshot from the leader.
 func (l *metadataLog) install(snapshot *raftpb.Snapshot) error {
 	data, err := proto.Marshal(snapshot)
 	if err != nil {
@@ -264,7 +264,7 @@ func (l *metadataLog) onSavePositions() {
 	}
 }
 
-// fail() closes the log and reports the error to the controller actor. A failed write is never retried.
+// fail closes the log and reports the error to the controller actor. A failed write is never retried.
 func (l *metadataLog) fail(ctx actor.Context, err error) {
 	l.onStopped()
 	ctx.Send(ctx.Parent(), &walFailed{err: err})

@@ -70,7 +70,7 @@ func (r *metadataLogRun) append(m *raftpb.Message) {
 	testSystem().Root.Send(r.log, &appendToWAL{message: m})
 }
 
-// stop() stops the metadataLog and waits until its files are closed.
+// stop stops the metadataLog and waits until its files are closed.
 func (r *metadataLogRun) stop() {
 	testSystem().Root.Stop(r.probe)
 	expectMessage[*actor.Stopped](r)

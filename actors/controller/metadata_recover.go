@@ -134,7 +134,7 @@ func openOffline(fsys storage.FS, dir *storage.Dir) (*offlineLog, error) {
 // ErrEmptyLog is the error for a metadata log without a snapshot.
 var ErrEmptyLog = errors.New("the metadata log is empty: its files were removed, or this broker was never a voter or learner")
 
-// replay() computes the image from the snapshot and all entries, as a controller would if all entries were committed.
+// replay computes the image from the snapshot and all entries, as a controller would if all entries were committed.
 func (l *offlineLog) replay(state *storage.WALState) error {
 	if state.Snapshot.Index == 0 {
 		return ErrEmptyLog
@@ -179,7 +179,7 @@ func (l *offlineLog) brokersOf(raftIDs []uint64) []wire.BrokerID {
 	return slices.Sorted(slices.Values(brokersOf(l.image, raftIDs)))
 }
 
-// recover() makes this broker the only voter, closes the log, and saves the new recovery epoch in the log directories.
+// recover makes this broker the only voter, closes the log, and saves the new recovery epoch in the log directories.
 func (l *offlineLog) recover(dirs []*storage.Dir, target RecoveryTarget) (MetadataSurvey, error) {
 	if err := errors.Join(l.replaceVoters(target), l.wal.Close()); err != nil {
 		return MetadataSurvey{}, fmt.Errorf("recover the metadata log: %w", err)

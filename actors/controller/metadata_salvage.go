@@ -39,7 +39,7 @@ func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string, target Re
 	return log.recover(dirs, target)
 }
 
-// salvage() reads the readable part of a damaged log. If committed entries are lost, it lowers the commit index to the
+// salvage reads the readable part of a damaged log. If committed entries are lost, it lowers the commit index to the
 // last readable entry.
 func salvage(fsys storage.FS, dir *storage.Dir, path string) (*offlineLog, error) {
 	state, err := storage.SalvageWAL(fsys, path)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type observing is the state of an observer: a broker that fetches the committed metadata log from another broker.
+// observing is the state of an observer: a broker that fetches the committed metadata log from another broker.
 // Voters and learners observe only while their raft node receives nothing from a leader. An observer sends a
 // FetchMetadata to one broker at a time. That broker replies when the log has new entries.
 //
@@ -43,7 +43,7 @@ func (o *observing) linkDown(id wire.BrokerID) {
 	}
 }
 
-// observe() sends the next fetch, unless the raft node leads or follows, or a fetch is under way.
+// observe sends the next fetch, unless the raft node leads or follows, or a fetch is under way.
 func (c *controller) observe(ctx actor.Context) {
 	o, now := &c.observing, c.cfg.now()
 	if c.ended || c.node == nil || c.cfg.peers == nil || c.leading || c.following() || now.Before(o.deadline) {

@@ -26,7 +26,7 @@ type raftLinks struct {
 // maxSenders limits the size of raftLinks.senders. A full map is emptied, and each sender gets its entry again with its next message.
 const maxSenders = 16
 
-// post() sends a message to the controller actor of another broker.
+// post sends a message to the controller actor of another broker.
 func (l *raftLinks) post(to wire.BrokerID, m wire.PeerMessage) error {
 	return postToController(l.sys, to, controllerName, m)
 }
@@ -155,7 +155,7 @@ func (c *controller) leaderBroker() wire.BrokerID {
 	return c.observing.leader
 }
 
-// following() returns whether the raft node receives the committed log from a leader.
+// following returns whether the raft node receives the committed log from a leader.
 func (c *controller) following() bool {
 	return c.leaderRaftID != raft.None && c.quiet < maxQuietTicks
 }

@@ -98,7 +98,7 @@ func (p *producerIDs) Receive(ctx actor.Context) {
 	p.serve(ctx)
 }
 
-// serve() gives ids to the waiting callers, and requests the next block when the current block is used up.
+// serve gives ids to the waiting callers, and requests the next block when the current block is used up.
 func (p *producerIDs) serve(ctx actor.Context) {
 	for len(p.waiting) > 0 && p.next < p.end {
 		request := p.waiting[0]
@@ -122,7 +122,7 @@ func (p *producerIDs) serve(ctx actor.Context) {
 	})
 }
 
-// fail() returns an error to all waiting callers.
+// fail returns an error to all waiting callers.
 func (p *producerIDs) fail(err error) {
 	for _, request := range p.waiting {
 		request.reply <- allocatedID{err: err}

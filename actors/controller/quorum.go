@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type quorum is what the controller actor of this broker knows about the voters, besides the state of the raft node.
+// quorum is what the controller actor of this broker knows about the voters, besides the state of the raft node.
 // The keys of the maps are raft ids.
 type quorum struct {
 	snapshots   map[uint64]time.Time // time limits of the snapshots that were sent and not confirmed
@@ -52,7 +52,7 @@ func (d *pendingWrites) answered(n int, now time.Time) {
 	d.since = now
 }
 
-// stalled() returns whether a write has taken longer than diskPatience.
+// stalled returns whether a write has taken longer than diskPatience.
 func (d *pendingWrites) stalled(now time.Time) bool {
 	return d.outstanding > 0 && now.Sub(d.since) >= diskPatience
 }

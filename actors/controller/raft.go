@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 )
 
-// pump() sends the controller actor a pumpRaft, if its raft node has work and no pumpRaft is in the mailbox.
+// pump sends the controller actor a pumpRaft, if its raft node has work and no pumpRaft is in the mailbox.
 func (c *controller) pump(ctx actor.Context) {
 	if c.node != nil && !c.pumping && !c.ended && c.node.HasReady() {
 		c.pumping = true
@@ -49,7 +49,7 @@ func (c *controller) onPump(ctx actor.Context) {
 	}
 }
 
-// transmit() sends a message to another voter, and reports to the raft node if that fails.
+// transmit sends a message to another voter, and reports to the raft node if that fails.
 func (c *controller) transmit(m *raftpb.Message) {
 	sent := c.send(m)
 	switch {
@@ -141,7 +141,7 @@ func (c *controller) onWALAppended(ctx actor.Context, msg *walAppended) {
 	}
 }
 
-// step() gives the raft node a message that the node has sent to itself, such as its own vote once the vote is on disk.
+// step gives the raft node a message that the node has sent to itself, such as its own vote once the vote is on disk.
 // Raft refuses the message if this broker is no longer a voter. The refusal does no harm.
 func (c *controller) step(m *raftpb.Message) {
 	if err := c.node.Step(m); err != nil && !errors.Is(err, raft.ErrStepPeerNotFound) {

@@ -28,7 +28,7 @@ func (s *raftStorage) Snapshot() (*raftpb.Snapshot, error) {
 	return snapshot, err
 }
 
-// compact() removes entries up to index. But it keeps the newest of these entries, with at most keepBytes in total, for followers that
+// compact removes entries up to index. But it keeps the newest of these entries, with at most keepBytes in total, for followers that
 // are slightly behind.
 func (s *raftStorage) compact(index uint64, keepBytes int) error {
 	first, err := s.FirstIndex()
@@ -54,7 +54,7 @@ func (s *raftStorage) compact(index uint64, keepBytes int) error {
 // entries. That is cheap, since MemoryStorage does not copy the entries.
 const maxEntriesInMemory = 1 << 62
 
-// between() returns the entries from index seen+1 to index upTo, both included. It returns at most maxBytes, but at least
+// between returns the entries from index seen+1 to index upTo, both included. It returns at most maxBytes, but at least
 // one entry. If the log in memory no longer has the entry at seen+1, the second result is false.
 func (s *raftStorage) between(seen, upTo uint64, maxBytes uint64) (entries []*raftpb.Entry, kept bool) {
 	entries, err := s.Entries(seen+1, upTo+1, maxBytes)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type reads has the answers to commands that changed nothing. Such an answer is outdated if another broker has
+// reads has the answers to commands that changed nothing. Such an answer is outdated if another broker has
 // become the controller. So the answer waits until a majority of the voters has confirmed that this broker still leads
 // (raft's ReadIndex). For other commands, the commit of their records is this confirmation. Replies to heartbeats wait in the same
 // way (see onHeartbeat).
@@ -23,7 +23,7 @@ type reads struct {
 	waiting []answer // answers that wait for the next round
 }
 
-// read() sends the answer to a command that changed nothing, once the voters have confirmed that this broker leads. If this
+// read sends the answer to a command that changed nothing, once the voters have confirmed that this broker leads. If this
 // broker is the only voter, the answer is sent at once.
 func (c *controller) read(ctx actor.Context, a answer) {
 	if len(c.confState.GetVoters())+len(c.confState.GetVotersOutgoing()) == 1 {

@@ -13,14 +13,14 @@ import (
 // turns that refusal into success. If Client cannot tell whether the first attempt succeeded, it returns
 // errOutcomeUnknown.
 
-// repeatable() returns whether a command can be decided twice without harm. That is true for all commands except unclean
+// repeatable returns whether a command can be decided twice without harm. That is true for all commands except unclean
 // elections, each of which can lose records.
 func repeatable(command metadata.Command) bool {
 	election, ok := command.(metadata.ElectLeaders)
 	return !ok || !election.Unclean
 }
 
-// repeated() returns the command for the next attempt, which may have to differ from the given one. The parameter "before"
+// repeated returns the command for the next attempt, which may have to differ from the given one. The parameter "before"
 // is the metadata image that this broker had at the first attempt.
 func repeated(command metadata.Command, before *metadata.Local) metadata.Command {
 	switch c := command.(type) {

@@ -51,7 +51,7 @@ func (c *controller) onWALOpened(ctx actor.Context, msg *walOpened) {
 // campaignIfAlone makes this broker lead at once if it is the only voter. Otherwise it refuses the waiting commands,
 // because another broker may be the controller.
 //
-// The committed entries in the log may add voters. So campaignIfAlone does nothing until they are applied. apply()
+// The committed entries in the log may add voters. So campaignIfAlone does nothing until they are applied. apply
 // calls campaignIfAlone again each time that it has applied entries.
 func (c *controller) campaignIfAlone(ctx actor.Context) {
 	if c.ended || c.applied < c.restored || c.awaitsWitnesses() {
@@ -69,7 +69,7 @@ func (c *controller) campaignIfAlone(ctx actor.Context) {
 	}
 }
 
-// restore() creates the raft node, its storage and the image from the content of the log.
+// restore creates the raft node, its storage and the image from the content of the log.
 func (c *controller) restore(state *storage.WALState) error {
 	var hardState raftpb.HardState
 	if err := proto.Unmarshal(state.HardState, &hardState); err != nil {
@@ -103,7 +103,7 @@ func (c *controller) restore(state *storage.WALState) error {
 		AsyncStorageWrites:        true,
 		MaxSizePerMsg:             1 << 20,
 		MaxCommittedSizePerReady:  16 << 20,
-		MaxUncommittedEntriesSize: maxPendingBytes + maxEntryBytes, // never reached, since decideHeld() has a lower limit
+		MaxUncommittedEntriesSize: maxPendingBytes + maxEntryBytes, // never reached, since decideHeld has a lower limit
 		MaxInflightMsgs:           256,
 		MaxInflightBytes:          16 << 20,
 		CheckQuorum:               true,

@@ -10,13 +10,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type serving has the fetches of observers that wait for new committed entries of the metadata log. Each observer
+// serving has the fetches of observers that wait for new committed entries of the metadata log. Each observer
 // has at most one such fetch.
 type serving struct {
 	polls map[wire.BrokerID]poll
 }
 
-// The type poll is a FetchMetadata that waits for new entries.
+// poll is a FetchMetadata that waits for new entries.
 type poll struct {
 	from  *actor.PID // controller actor of the observer
 	id    uint64     // id of the FetchMetadata, which the reply repeats

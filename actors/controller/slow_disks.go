@@ -14,14 +14,14 @@ type slowDisks struct {
 	due  time.Time // time of the next report
 }
 
-// The type steady is a boolean that changes only after the measured value has differed from it for some time. So a disk
+// steady is a boolean that changes only after the measured value has differed from it for some time. So a disk
 // that is slow now and then does not count as slow.
 type steady struct {
 	state bool
 	seen  time.Time // last time that the measured value was equal to steady.state; if it never was, the time of the first measurement
 }
 
-// update() handles a measured value. It changes s.state and returns true if the measured values have differed from s.state
+// update handles a measured value. It changes s.state and returns true if the measured values have differed from s.state
 // for longer than the given patience.
 func (s *steady) update(measured bool, now time.Time, patience time.Duration) (changed bool) {
 	if measured == s.state || s.seen.IsZero() {

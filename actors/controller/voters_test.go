@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type voters is a raft group of several controllers in one actor system. A test can disconnect a voter from the others.
+// voters is a raft group of several controllers in one actor system. A test can disconnect a voter from the others.
 // The keys of the maps are raft ids.
 type voters struct {
 	t     *testing.T
@@ -95,7 +95,7 @@ func startVoters(t *testing.T, n uint64) *voters {
 	return v
 }
 
-// start() starts one voter on its disk.
+// start starts one voter on its disk.
 func (v *voters) start(id uint64) {
 	v.t.Helper()
 	cfg := controllerTestConfig(v.disks[id])
@@ -113,7 +113,7 @@ func (v *voters) start(id uint64) {
 	v.mu.Unlock()
 }
 
-// stop() stops one voter.
+// stop stops one voter.
 func (v *voters) stop(id uint64) {
 	v.mu.Lock()
 	run := v.runs[id]
@@ -129,7 +129,7 @@ func (v *voters) setConnected(id uint64, connected bool) {
 	v.disconnected[id] = !connected
 }
 
-// ask() sends a command to one connected voter after the other, until the leader answers. It returns the raft id of the
+// ask sends a command to one connected voter after the other, until the leader answers. It returns the raft id of the
 // leader.
 func (v *voters) ask(c metadata.Command) (leader uint64) {
 	v.t.Helper()
@@ -211,7 +211,7 @@ func TestVoterThatRefusesPreVoteRequestsVotesOnlyIfNoElectionRuns(t *testing.T) 
 		defer v.end()
 		synctest.Wait()
 		v.setConnected(1, false)
-		// ask() sends voter 1 a request from a voter whose log ends at the given index. It returns whether voter 1 has requested votes.
+		// ask sends voter 1 a request from a voter whose log ends at the given index. It returns whether voter 1 has requested votes.
 		ask := func(kind raftpb.MessageType, from, term, index uint64) bool {
 			v.sys.Send(v.runs[1].pid, &stepRaft{message: &raftpb.Message{
 				Type: kind.Enum(), From: &from, To: proto.Uint64(1), Term: &term, Index: &index, LogTerm: &index,

@@ -18,8 +18,8 @@ const (
 	maxAskAgain   = 100 * time.Millisecond
 )
 
-// Repeat calls ask(), which sends a request to the coordinator that this broker knows. It repeats the call while
-// Temporary() returns true for the error, but at most for system.CallTimeout.
+// Repeat calls ask, which sends a request to the coordinator that this broker knows. It repeats the call while
+// Temporary returns true for the error, but at most for system.CallTimeout.
 func Repeat[R any](ctx context.Context, sys *system.System, ask func(context.Context) (R, error)) (R, error) {
 	ctx, cancel := context.WithTimeout(ctx, system.CallTimeout)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type appends is the queue of a shard's batches that are not committed yet. A shard is the actor that manages the
+// appends is the queue of a shard's batches that are not committed yet. A shard is the actor that manages the
 // groups or transactional ids in one partition (doc.go). While the first batch is being appended, the last batch collects
 // the records of further requests, so that many requests share one fsync. If it is unknown whether the log has the
 // records of a batch, the shard fails. A new shard then loads the partition again.
@@ -31,7 +31,7 @@ type appends struct {
 	retry    *time.Timer
 }
 
-// The type batch has records that are appended together, as one record batch. So the log has either all of them or none.
+// batch has records that are appended together, as one record batch. So the log has either all of them or none.
 type batch struct {
 	number  uint64
 	since   time.Time   // time of the first attempt to append it
@@ -140,7 +140,7 @@ func (a *appends) newBatch() *batch {
 	return b
 }
 
-// flush() sends the queued batches to the partition's leader, a replica actor on this broker. It stops at the first batch
+// flush sends the queued batches to the partition's leader, a replica actor on this broker. It stops at the first batch
 // that must wait for earlier ones (mayFollow).
 func (r *Runtime) flush(ctx actor.Context) {
 	a := &r.appends
@@ -155,7 +155,7 @@ func (r *Runtime) flush(ctx actor.Context) {
 	}
 }
 
-// send() passes a batch to the leader.
+// send passes a batch to the leader.
 func (r *Runtime) send(ctx actor.Context, b *batch) {
 	sent := &sentBatch{shard: ctx.Self(), sys: r.Sys, batch: b, inFlight: r.Shard.inFlight}
 	sent.inFlight.begin()
@@ -203,8 +203,8 @@ func (r *Runtime) onAppended(ctx actor.Context, msg *batchAppended) {
 	}
 }
 
-// settle() handles the outcome of the first batch. If the batch is committed, or the leader has refused it permanently,
-// settle() removes it from the queue, carries out its effects and returns true. Otherwise settle() returns false: the
+// settle handles the outcome of the first batch. If the batch is committed, or the leader has refused it permanently,
+// settle removes it from the queue, carries out its effects and returns true. Otherwise settle returns false: the
 // shard appends the batch again later, or fails.
 func (r *Runtime) settle(ctx actor.Context, b *batch) bool {
 	a, err := &r.appends, b.outcome.err
@@ -253,7 +253,7 @@ func (r *Runtime) onAppendTick(ctx actor.Context, msg *appendTick) {
 	}
 }
 
-// reuse() keeps the memory of a batch for a later batch. It does not keep the memory of a large batch.
+// reuse keeps the memory of a batch for a later batch. It does not keep the memory of a large batch.
 func (a *appends) reuse(b *batch) {
 	if len(a.free) >= keptBatches || b.builder.Len() > 2*maxBatchBytes {
 		return

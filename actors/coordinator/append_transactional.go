@@ -11,7 +11,7 @@ import (
 // of its own, too. The leader may refuse such a batch permanently, for example because the transaction has ended. Then the
 // shard calls TransactionalEffect.Refused for this batch, and continues with the next one.
 
-// The type transactional has the additional fields of a batch that contains records of a transaction, or a marker.
+// transactional has the additional fields of a batch that contains records of a transaction, or a marker.
 type transactional struct {
 	of     wire.TransactionalCommit
 	marker *wire.TransactionMarker // nil for a batch of records
@@ -69,7 +69,7 @@ func (a *appends) mayFollow(b *batch) bool {
 	return a.sent == 0 || a.sent < maxConcurrentAppends && b.transaction != nil && a.queue[a.sent-1].transaction != nil
 }
 
-// refused() returns whether err means that a transaction's batch is not in the log, and will never be appended.
+// refused returns whether err means that a transaction's batch is not in the log, and will never be appended.
 func (r *Runtime) refused(b *batch, err error) bool {
 	switch wire.Code(err) {
 	case wire.RequestTimedOut, wire.NotLeaderOrFollower, wire.UnknownServerError:

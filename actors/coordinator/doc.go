@@ -25,7 +25,7 @@
 //   - If the leader refuses the records of a transaction, for example because the transaction has ended, the shard
 //     continues. This is the only case in which the State must undo the changes that it made for emitted records.
 //
-// The function Start starts the coordinators of one kind. Each State gets a Runtime, and emits its records through it. The smallest
+// Start starts the coordinators of one kind. Each State gets a Runtime, and emits its records through it. The smallest
 // example is in runtime_test.go.
 //
 // A client's request can belong to a transaction, for example a commit of offsets. The records of such requests, and the

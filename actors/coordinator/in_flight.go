@@ -29,7 +29,7 @@ func (f *inFlight) end() {
 	}
 }
 
-// done() returns a channel that is closed once no batch is being appended.
+// done returns a channel that is closed once no batch is being appended.
 func (f *inFlight) done() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 // Coordinator returns the broker that leads a partition of the internal topic. The caller chooses the partition:
-// partition() gets the count of the topic's partitions, and returns the chosen partition. If the topic does not exist,
+// partition gets the count of the topic's partitions, and returns the chosen partition. If the topic does not exist,
 // Coordinator creates it.
 func (s *Shards) Coordinator(ctx context.Context, partition func(partitions int32) int32) (wire.BrokerID, error) {
 	topic, exists := s.Sys.Image.Load().Topic(s.Topic)

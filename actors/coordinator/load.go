@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type load reads the records of a partition, and passes them to a Fold, which builds the state of the coordinator from
+// load reads the records of a partition, and passes them to a Fold, which builds the state of the coordinator from
 // them. A load runs on a goroutine of its own, since it waits for the disk.
 //
 // A load reads up to the offset that was the log end offset at its start. So it includes all records that earlier
@@ -60,7 +60,7 @@ func (l *load) runAll() *partitionLoaded {
 	return l.run()
 }
 
-// run() loads the partition. If a record makes the fold panic, run() returns an error. Otherwise the panic would end this
+// run loads the partition. If a record makes the fold panic, run returns an error. Otherwise the panic would end this
 // broker, and then each broker that leads the partition next. With the error, only this partition lacks a coordinator,
 // until its leader runs a version that can read the record.
 func (l *load) run() (loaded *partitionLoaded) {
@@ -78,7 +78,7 @@ func (l *load) run() (loaded *partitionLoaded) {
 	return &partitionLoaded{fold: l.fold, end: l.end, took: l.runtime.Sys.Now().Sub(began)}
 }
 
-// read() reads the log from its start up to the offset l.end.
+// read reads the log from its start up to the offset l.end.
 func (l *load) read() error {
 	from := l.runtime.log.StartOffset()
 	for from < l.end {
@@ -93,7 +93,7 @@ func (l *load) read() error {
 	return nil
 }
 
-// committed() waits until the record at the given offset is committed. It returns the offset up to which the log may be
+// committed waits until the record at the given offset is committed. It returns the offset up to which the log may be
 // read.
 func (l *load) committed(from wire.Offset) (wire.Offset, error) {
 	shard := l.runtime.Shard
@@ -154,7 +154,7 @@ func (l *load) readTo(from, upTo wire.Offset) (wire.Offset, error) {
 	return from, nil
 }
 
-// replay() passes the records of a piece of the log to the fold, and returns the offset after them.
+// replay passes the records of a piece of the log to the fold, and returns the offset after them.
 func (l *load) replay(piece []byte, from wire.Offset) (wire.Offset, error) {
 	var reader record.Reader
 	defer reader.Close()

@@ -120,7 +120,7 @@ func (r *Runtime) onLoaded(ctx actor.Context, msg *partitionLoaded) {
 }
 
 // Reload replays the log into the given Fold, up to the present log end offset. It waits until these records are
-// committed, and then calls done() on another goroutine. If done() gets an error, the Fold must not be used.
+// committed, and then calls done on another goroutine. If done gets an error, the Fold must not be used.
 func (r *Runtime) Reload(fold Fold, done func(error)) {
 	l := r.newLoad(fold)
 	l.end = r.log.EndOffset()

@@ -23,7 +23,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type counter is a minimal coordinator. It keeps a number for each key, and stores the numbers in an internal topic. It
+// counter is a minimal coordinator. It keeps a number for each key, and stores the numbers in an internal topic. It
 // answers an addition with the sum, once the record of that sum is committed. Producers can replace numbers in a
 // transaction.
 type counter struct {
@@ -33,14 +33,14 @@ type counter struct {
 	batches int    // how many batches were committed
 }
 
-// The type add asks a counter to add n to the number of a key. If n is 0, the counter only replies with the number.
+// add asks a counter to add n to the number of a key. If n is 0, the counter only replies with the number.
 type add struct {
 	key   string
 	n     int
 	reply chan int // of capacity 1
 }
 
-// The type sum is the answer to a message of type add.
+// sum is the answer to a message of type add.
 type sum struct {
 	reply chan int
 	value int
@@ -77,7 +77,7 @@ func recordOf(key string, n int) []struct{ Key, Value []byte } {
 	return []struct{ Key, Value []byte }{{[]byte(key), []byte(strconv.Itoa(n))}}
 }
 
-// The type replace asks a counter to replace the number of a key as a part of a transaction.
+// replace asks a counter to replace the number of a key as a part of a transaction.
 type replace struct {
 	key   string
 	n     int
@@ -97,7 +97,7 @@ func (r *replaced) Release(actor.Context) {
 
 func (r *replaced) Refused(_ actor.Context, err error) { r.reply <- err }
 
-// The type end asks a counter to end a transaction.
+// end asks a counter to end a transaction.
 type end struct {
 	marker *wire.TransactionMarker
 	reply  chan error // of capacity 1
@@ -119,7 +119,7 @@ func (c *counter) Committed(actor.Context) { c.batches++ }
 
 func (c *counter) Stopping() {}
 
-// The type sums is the Fold that builds the state of a counter from the log.
+// sums is the Fold that builds the state of a counter from the log.
 type sums struct {
 	numbers map[string]int
 	pending map[wire.ProducerID]map[string]int
@@ -165,7 +165,7 @@ type testBroker struct {
 	image *metadata.Image
 }
 
-// newImage makes the replica.Host apply a new image of the metadata, and then call done().
+// newImage makes the replica.Host apply a new image of the metadata, and then call done.
 type newImage struct {
 	image *metadata.Image
 	delta metadata.Delta
@@ -282,7 +282,7 @@ func startBroker(t *testing.T) *testBroker {
 	return c
 }
 
-// end() stops the broker.
+// end stops the broker.
 func (c *testBroker) end() {
 	c.t.Helper()
 	c.sys.End()
@@ -299,7 +299,7 @@ func (c *testBroker) end() {
 	time.Sleep(2 * time.Second)
 }
 
-// shard() returns the coordinator once it has loaded its partition.
+// shard returns the coordinator once it has loaded its partition.
 func (c *testBroker) shard() *Shard {
 	c.t.Helper()
 	for range 1000 {
@@ -313,7 +313,7 @@ func (c *testBroker) shard() *Shard {
 	return nil
 }
 
-// add() adds n to the number of a key. The channel gets the sum once the record of the sum is committed.
+// add adds n to the number of a key. The channel gets the sum once the record of the sum is committed.
 func (c *testBroker) add(key string, n int) <-chan int {
 	reply := make(chan int, 1)
 	c.sys.Send(c.shard().PID, &add{key, n, reply})
@@ -436,12 +436,12 @@ func TestCoordinatorEndsWhenOutcomeOfAppendIsUnknown(t *testing.T) {
 	})
 }
 
-// transaction() returns the transaction of a producer in epoch 1.
+// transaction returns the transaction of a producer in epoch 1.
 func transaction(producer wire.ProducerID) *wire.TransactionalCommit {
 	return &wire.TransactionalCommit{ID: "tx", Identity: wire.ProducerIdentity{Producer: producer, Epoch: 1}, Version: wire.TransactionV2}
 }
 
-// enlist() adds the partition to a transaction.
+// enlist adds the partition to a transaction.
 func (c *testBroker) enlist(of *wire.TransactionalCommit) {
 	c.t.Helper()
 	enlisted := make(chan error, 1)
@@ -451,7 +451,7 @@ func (c *testBroker) enlist(of *wire.TransactionalCommit) {
 	}
 }
 
-// replace() replaces a number as a part of a transaction.
+// replace replaces a number as a part of a transaction.
 func (c *testBroker) replace(of *wire.TransactionalCommit, key string, n int) <-chan error {
 	reply := make(chan error, 1)
 	c.sys.Send(c.shard().PID, &replace{key, n, of, reply})
@@ -544,7 +544,7 @@ func TestPanicOfFoldIsReturnedAsLoadError(t *testing.T) {
 	})
 }
 
-// The type panicking is a fold with a bug.
+// panicking is a fold with a bug.
 type panicking struct{}
 
 func (panicking) Replay(_, _ []byte) { panic("a bug") }

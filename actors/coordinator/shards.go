@@ -44,7 +44,7 @@ type Broker struct {
 	Sys        *system.System
 	Partitions *replica.Partitions
 	Leased     func() bool // whether this broker has a valid lease from the controller
-	// Request sends a command to the controller. It calls answered() on another goroutine.
+	// Request sends a command to the controller. It calls answered on another goroutine.
 	Request func(command metadata.Command, answered func(error))
 }
 
@@ -101,7 +101,7 @@ const (
 )
 
 // Of returns the shard of a partition, or nil if this broker has none. It also returns an error if the shard cannot serve
-// clients. The function partition() receives the number of partitions of the topic, and chooses the partition.
+// clients. The function partition receives the number of partitions of the topic, and chooses the partition.
 func (s *Shards) Of(partition func(partitions int32) int32) (*Shard, error) {
 	all := s.All()
 	if len(all) == 0 {
@@ -237,7 +237,7 @@ func (a *shardsActor) updateShard(ctx actor.Context, s *shardSlot) {
 	}
 }
 
-// end() stops a shard, and answers its callers at once.
+// end stops a shard, and answers its callers at once.
 func (a *shardsActor) end(ctx actor.Context, s *shardSlot) {
 	if s.shard == nil || s.ended {
 		return
@@ -298,7 +298,7 @@ func (a *shardsActor) onStop(ctx actor.Context) {
 	}
 }
 
-// publish() updates the table of shards that callers see.
+// publish updates the table of shards that callers see.
 func (a *shardsActor) publish() {
 	var table []*Shard
 	for number, s := range a.slots {

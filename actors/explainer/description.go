@@ -15,7 +15,7 @@ import (
 // collectTime limits how long the explainer waits for the coordinator of a group and the leaders of its partitions.
 const collectTime = 10 * time.Second
 
-// The type description describes a consumer group: its members, committed offsets, lag and rebalances. Browsers that show the same
+// description describes a consumer group: its members, committed offsets, lag and rebalances. Browsers that show the same
 // group share a description, so it must not change once the channel "ready" is closed.
 type description struct {
 	ready chan struct{} // closed once the brokers have answered, or err is set
@@ -28,7 +28,7 @@ type description struct {
 	rebalances []wire.Rebalance
 }
 
-// describe() describes a consumer group. It asks the brokers, unless another caller has asked them less than maxAge ago.
+// describe describes a consumer group. It asks the brokers, unless another caller has asked them less than maxAge ago.
 func (e *Explainer) describe(ctx context.Context, id wire.GroupID, maxAge time.Duration) (*description, error) {
 	now := e.Sys.Now()
 	e.mu.Lock()
@@ -51,8 +51,8 @@ func (e *Explainer) describe(ctx context.Context, id wire.GroupID, maxAge time.D
 	return p.wait(ctx)
 }
 
-// old() returns whether the explainer must ask the brokers again: their last answer is older than maxAge, or was an
-// error. While the brokers have not answered yet, old() returns true only if maxAge is 0.
+// old returns whether the explainer must ask the brokers again: their last answer is older than maxAge, or was an
+// error. While the brokers have not answered yet, old returns true only if maxAge is 0.
 func (p *description) old(now time.Time, maxAge time.Duration) bool {
 	select {
 	case <-p.ready:
@@ -71,7 +71,7 @@ func (p *description) wait(ctx context.Context) (*description, error) {
 	}
 }
 
-// fill() asks the coordinator of a group and the leaders of its partitions, and stores their answers in p.
+// fill asks the coordinator of a group and the leaders of its partitions, and stores their answers in p.
 func (e *Explainer) fill(ctx context.Context, p *description, id wire.GroupID) (err error) {
 	if p.group, err = ask[*wire.GroupDescription](ctx, e, &wire.DescribeGroup{Group: id}); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (e *Explainer) fill(ctx context.Context, p *description, id wire.GroupID) (
 	return nil
 }
 
-// ask() sends a request to the coordinator of the group that the request names.
+// ask sends a request to the coordinator of the group that the request names.
 func ask[M wire.GroupReply](ctx context.Context, e *Explainer, q wire.GroupRequest) (reply M, err error) {
 	answer, err := e.Groups.AskAnywhere(ctx, q)
 	if err == nil {
@@ -112,7 +112,7 @@ func ask[M wire.GroupReply](ctx context.Context, e *Explainer, q wire.GroupReque
 	return reply, nil
 }
 
-// progress() describes a consumer group, and explains its lag. The result has only the topics that the user may see.
+// progress describes a consumer group, and explains its lag. The result has only the topics that the user may see.
 func (e *Explainer) progress(ctx context.Context, p *description, sees func(wire.Resource) bool) *wire.GroupProgress {
 	hidden := func(topic string) bool { return !sees(wire.Resource{Type: wire.ResourceTopic, Name: topic}) }
 	result := &wire.GroupProgress{Group: *p.group, Rebalances: p.rebalances}

@@ -30,7 +30,7 @@ import (
 const (
 	// maxPartitions is the largest number of partitions of a group whose lag the explainer measures.
 	maxPartitions = 10_000
-	// The constant recent is the shortest period for which the explainer measures how fast records arrive in a partition. If the
+	// recent is the shortest period for which the explainer measures how fast records arrive in a partition. If the
 	// last two commits of the group are further apart, the period is the time between them.
 	recent = time.Minute
 )
@@ -66,7 +66,7 @@ func New(cfg Config) *Explainer {
 }
 
 // Explain explains why a group is behind, or why a partition has a problem. For a group, the result names only resources for
-// which sees() returns true. For a partition, the caller must have checked the permissions.
+// which sees returns true. For a partition, the caller must have checked the permissions.
 func (e *Explainer) Explain(ctx context.Context, q *wire.ExplainRequest, sees func(wire.Resource) bool) (wire.Diagnosis, error) {
 	if q.Group == "" {
 		return e.Partition(ctx, q.Topic, q.Partition)
@@ -78,7 +78,7 @@ func (e *Explainer) Explain(ctx context.Context, q *wire.ExplainRequest, sees fu
 	return progress.Diagnosis, nil
 }
 
-// Group describes a group and its progress. The function sees() returns whether the caller may see a resource. The result has
+// Group describes a group and its progress. The function sees returns whether the caller may see a resource. The result has
 // only the topics that the caller may see. It names brokers and disks only if the caller may see the cluster.
 func (e *Explainer) Group(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error) {
 	p, err := e.describe(ctx, id, 0)
@@ -97,7 +97,7 @@ func (e *Explainer) Watch(ctx context.Context, id wire.GroupID, sees func(wire.R
 	return e.progress(ctx, p, sees), nil
 }
 
-// committed() returns the committed offsets of a group. It stops once it has more than maxPartitions of them.
+// committed returns the committed offsets of a group. It stops once it has more than maxPartitions of them.
 func (e *Explainer) committed(ctx context.Context, id wire.GroupID) (all []wire.FetchedOffset, err error) {
 	q := &wire.FetchOffsets{Group: id, MemberEpoch: wire.UnknownMemberEpoch, All: true}
 	for len(all) <= maxPartitions {
@@ -117,7 +117,7 @@ func (e *Explainer) committed(ctx context.Context, id wire.GroupID) (all []wire.
 	return all, nil
 }
 
-// measure() sets the ends of the log and the lag of each partition. For topics in which the group is behind, it also sets the last stable
+// measure sets the ends of the log and the lag of each partition. For topics in which the group is behind, it also sets the last stable
 // offset, and how many records arrive per second.
 func (e *Explainer) measure(ctx context.Context, partitions []wire.PartitionProgress) {
 	image := e.Sys.Image.Load()

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type failure predicts what happens if a broker fails now.
+// failure predicts what happens if a broker fails now.
 type failure struct{ explain.Failure }
 
 func failureOf(id wire.BrokerID, cluster *wire.ClusterDescription) failure {
@@ -44,7 +44,7 @@ func (e *Explainer) LeaderFailures(ctx context.Context, partitions []wire.TopicP
 	return outlooks
 }
 
-// BrokerFailure says what happens if a broker fails now. The result names only topics for which sees() returns true.
+// BrokerFailure says what happens if a broker fails now. The result names only topics for which sees returns true.
 func (e *Explainer) BrokerFailure(ctx context.Context, id wire.BrokerID, sees func(topic string) bool) wire.BrokerOutlook {
 	image := e.Sys.Image.Load()
 	f := failureOf(id, &e.Observer.Cluster(ctx).Cluster)

@@ -127,7 +127,7 @@ func (c *groupCoordinator) onTick(ctx actor.Context) {
 	c.perform(ctx, effects)
 }
 
-// perform() carries out the effects that a method of group.Group has returned: persist, answer, and set the timer of the
+// perform carries out the effects that a method of group.Group has returned: persist, answer, and set the timer of the
 // next tick.
 func (c *groupCoordinator) perform(ctx actor.Context, effects group.Effects) {
 	// The list of groups changes first, since a client may ask for the list as soon as it has its answer.
@@ -166,14 +166,14 @@ func (c *groupCoordinator) perform(ctx actor.Context, effects group.Effects) {
 	}
 }
 
-// take() removes a request from the table of calls, so that the request gets no second answer.
+// take removes a request from the table of calls, so that the request gets no second answer.
 func (c *groupCoordinator) take(call group.Call) *groupAsk {
 	ask := c.calls[call]
 	delete(c.calls, call)
 	return ask
 }
 
-// held() returns the answers that the shard has to hold back, with the channels of their clients.
+// held returns the answers that the shard has to hold back, with the channels of their clients.
 func (c *groupCoordinator) held(answers []group.Answer) []heldAnswer {
 	if len(answers) == 0 {
 		return nil

@@ -53,7 +53,7 @@ func (f *groupsFold) ReplayMarker(of wire.ProducerID, commit bool) {
 	delete(f.transactions, of)
 }
 
-// find() sets f.last to the group of a record. It returns false if the record is to be skipped.
+// find sets f.last to the group of a record. It returns false if the record is to be skipped.
 func (f *groupsFold) find(key []byte) bool {
 	id, known := group.GroupOf(key)
 	switch {

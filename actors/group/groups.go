@@ -37,7 +37,7 @@ type Config struct {
 
 	Metrics *Metrics
 	// AskShareState sends a request to a share coordinator, which stores the progress of share groups. It never blocks. It
-	// calls answered() once, on any goroutine.
+	// calls answered once, on any goroutine.
 	AskShareState func(q wire.ShareStateRequest, answered func(*wire.ShareState))
 }
 

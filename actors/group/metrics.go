@@ -50,7 +50,7 @@ func (m *Metrics) shards() *coordinator.Metrics {
 	return m.ofShards
 }
 
-// emitted() updates the counters for records that a group emits: offset commits and rebalances. The records are not
+// emitted updates the counters for records that a group emits: offset commits and rebalances. The records are not
 // committed yet.
 func (m *Metrics) emitted(records []group.Record) {
 	if m == nil {

@@ -40,7 +40,7 @@ func TestRepeatedCallsLeadToSameGroups(t *testing.T) {
 	recordingtest.FailsAgain(t, "../..", &failure)
 }
 
-// The type clients has the members of a group, and carries out the effects of the group at once.
+// clients has the members of a group, and carries out the effects of the group at once.
 type clients struct {
 	t       testing.TB
 	group   *recordedGroup
@@ -63,7 +63,7 @@ func newClients(t testing.TB) *clients {
 	return c
 }
 
-// live() lets the members use the group for 40 s. Meanwhile each member leaves and joins again several times, and the
+// live lets the members use the group for 40 s. Meanwhile each member leaves and joins again several times, and the
 // topic gets more partitions.
 func (c *clients) live(live func(*member)) {
 	for round := range 40 {
@@ -97,7 +97,7 @@ func (c *clients) perform(e group.Effects) {
 	}
 }
 
-// The type member is a client of any type.
+// member is a client of any type.
 type member struct {
 	*clients
 	name  string

@@ -28,7 +28,7 @@ type groupReports struct {
 	reply   chan []wire.GroupReport
 }
 
-// of() returns the report about a group.
+// of returns the report about a group.
 func (r *groupReports) of(g *group.Group) wire.GroupReport {
 	return g.Report(r.offsets.Add(-int64(g.CommittedOffsets())) >= 0)
 }

@@ -33,7 +33,7 @@ func (t *groupTable) put(id wire.GroupID, run *groupRun) {
 	}
 }
 
-// each() calls f for every group. f must return quickly, because the table is locked meanwhile.
+// each calls f for every group. f must return quickly, because the table is locked meanwhile.
 func (t *groupTable) each(f func(*groupRun)) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -44,7 +44,7 @@ type loadedGroup struct {
 	effects group.Effects // effects of loading the group
 }
 
-// end() ends a transaction in the group.
+// end ends a transaction in the group.
 func (s *loadedGroup) end(ended *transactionEnded, now time.Time) {
 	effects := s.group.EndTransaction(ended.producer, ended.commit, now)
 	s.effects.Deadline, s.effects.Gone = effects.Deadline, effects.Gone
@@ -200,8 +200,8 @@ func (e *groupEmitted) Release(ctx actor.Context) {
 	}
 }
 
-// wake() starts an actor for each group that has records to append, or a deadline in the next two sweep intervals. If other
-// groups still have no actor, wake() schedules the next check.
+// wake starts an actor for each group that has records to append, or a deadline in the next two sweep intervals. If other
+// groups still have no actor, wake schedules the next check.
 func (s *groupShard) wake(ctx actor.Context) {
 	soon := s.runtime.Sys.Now().Add(2 * sweepInterval)
 	for id, sleeping := range s.asleep {
@@ -232,7 +232,7 @@ func (s *groupShard) onOpen(ctx actor.Context, msg *openGroup) {
 	}
 }
 
-// spawn() starts the actor of a group. The actor owns the group from then on.
+// spawn starts the actor of a group. The actor owns the group from then on.
 func (s *groupShard) spawn(ctx actor.Context, id wire.GroupID, what loadedGroup, failures int) *groupRun {
 	delete(s.asleep, id)
 	run := newGroupRun(id, groupAwake, what.group.Listed())

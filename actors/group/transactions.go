@@ -21,9 +21,9 @@ import (
 //  3. The coordinator of the transaction decides to commit or abort, and calls WriteMarker. The shard appends the marker to
 //     the log, and then informs the groups (transactionEnded).
 
-// enlist() makes sure that a transaction includes the partition of the offsets topic with the group's records. Otherwise the
+// enlist makes sure that a transaction includes the partition of the offsets topic with the group's records. Otherwise the
 // transaction could end without a marker there. If the transaction cannot include the partition, for example because
-// the producer is fenced, enlist() returns the reply that refuses the client's request. If enlist() returns an error instead, the
+// the producer is fenced, enlist returns the reply that refuses the client's request. If enlist returns an error instead, the
 // client may retry.
 func (g *Groups) enlist(ctx context.Context, shard *coordinator.Shard, q *wire.CommitOffsets) (refused wire.GroupReply, _ error) {
 	enlisted := make(chan error, 1)
@@ -171,7 +171,7 @@ func (e *pendingEmitted) Refused(ctx actor.Context, err error) {
 	e.groupEmitted.Release(ctx)
 }
 
-// report() sends the outcome to the group. The client that commits the offsets gets its answer after that.
+// report sends the outcome to the group. The client that commits the offsets gets its answer after that.
 func (e *pendingEmitted) report(ctx actor.Context, err error) {
 	if !e.run.Over() {
 		ctx.Send(e.run.pid, &commitAppended{commit: e.pending, err: err})

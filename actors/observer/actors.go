@@ -104,8 +104,8 @@ const (
 	orderShard
 )
 
-// place() sets the name under which operators see an actor, and the actor's place in the tree. The name has the topic's name
-// instead of the topic id. place() returns false if the topic was deleted.
+// place sets the name under which operators see an actor, and the actor's place in the tree. The name has the topic's name
+// instead of the topic id. place returns false if the topic was deleted.
 func (n *node) place(image wire.View, partitions *replica.Partitions) bool {
 	kind, below, _ := strings.Cut(n.Name, "/")
 	n.name, n.minor = n.Name, orderOthers
@@ -158,8 +158,8 @@ func partitionOf(name string) (wire.TopicID, int32) {
 	return topic, int32(n)
 }
 
-// killable() reports whether operators may kill an actor: another actor then takes over its work. The broker cannot run
-// without the actors for which killable() returns false.
+// killable reports whether operators may kill an actor: another actor then takes over its work. The broker cannot run
+// without the actors for which killable returns false.
 func killable(name string) bool {
 	kind, below, _ := strings.Cut(name, "/")
 	switch kind {
@@ -185,7 +185,7 @@ var duties = map[string]string{
 	"shares":               "supervises the coordinators of the progress of share groups",
 }
 
-// does() returns what an actor is doing at the moment, such as "follows broker 2".
+// does returns what an actor is doing at the moment, such as "follows broker 2".
 func (o *Observer) does(n *node) string {
 	if !n.Running {
 		return "does not run"

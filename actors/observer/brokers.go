@@ -13,14 +13,14 @@ import (
 // the others lack the samples that the dead broker took after their last request.
 const followInterval = 20 * time.Second
 
-// The type histories has the samples of the traffic of all brokers. The history of the cluster therefore includes the traffic
+// histories has the samples of the traffic of all brokers. The history of the cluster therefore includes the traffic
 // of brokers that have died or restarted. Each sample is from one interval, and the intervals are numbered: see wire.Sample.
 type histories struct {
 	mu sync.Mutex
 	of map[wire.BrokerID][]wire.Sample // readers may still use this memory, so samples are never overwritten
 }
 
-// join() combines two lists of samples. Where they overlap, it uses the samples of the second list.
+// join combines two lists of samples. Where they overlap, it uses the samples of the second list.
 func join(earlier, later []wire.Sample) []wire.Sample {
 	if len(later) == 0 {
 		return earlier
@@ -33,7 +33,7 @@ func join(earlier, later []wire.Sample) []wire.Sample {
 	return joined[max(len(joined)-wire.MaxSamples, 0):]
 }
 
-// add() adds the samples that a broker has reported about itself, and returns all known samples of this broker.
+// add adds the samples that a broker has reported about itself, and returns all known samples of this broker.
 func (h *histories) add(id wire.BrokerID, reported []wire.Sample) []wire.Sample {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -56,7 +56,7 @@ func (h *histories) addOthers(others []wire.BrokerHistory) {
 	}
 }
 
-// all() returns the samples of all brokers. It first deletes the brokers whose newest sample is from before the given interval.
+// all returns the samples of all brokers. It first deletes the brokers whose newest sample is from before the given interval.
 func (h *histories) all(since int64) (all []wire.BrokerHistory) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -70,8 +70,8 @@ func (h *histories) all(since int64) (all []wire.BrokerHistory) {
 	return all
 }
 
-// newest() returns the interval of the newest known sample of a broker, or 0 if no sample is known. The next request
-// asks for this interval again, and not just for later ones. The broker may have no later sample yet, and then since()
+// newest returns the interval of the newest known sample of a broker, or 0 if no sample is known. The next request
+// asks for this interval again, and not just for later ones. The broker may have no later sample yet, and then since
 // would return all its samples.
 func (h *histories) newest(id wire.BrokerID) int64 {
 	h.mu.Lock()
@@ -82,7 +82,7 @@ func (h *histories) newest(id wire.BrokerID) int64 {
 	return 0
 }
 
-// since() returns the samples of an interval and of all later intervals. If there are none, since() assumes that the clock
+// since returns the samples of an interval and of all later intervals. If there are none, since assumes that the clock
 // was set back, and returns all samples.
 func since(interval int64, samples []wire.Sample) []wire.Sample {
 	from := sort.Search(len(samples), func(i int) bool { return samples[i].Interval >= interval })

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 )
 
-// The type cached has a value that describes the cluster. It collects the value at most once in two seconds, no matter how many
+// cached has a value that describes the cluster. It collects the value at most once in two seconds, no matter how many
 // callers ask for the value.
 type cached[T any] struct {
 	sys     *system.System
@@ -20,7 +20,7 @@ type cached[T any] struct {
 	collecting chan struct{} // closed once the next value is there; nil if none is being collected
 }
 
-// get() returns the latest value. If this value is older than staleTime, get() waits for the next one, until ctx ends. The
+// get returns the latest value. If this value is older than staleTime, get waits for the next one, until ctx ends. The
 // result is nil if ctx ends before the first value is there. The caller must not change the value.
 func (c *cached[T]) get(ctx context.Context) *T {
 	c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *cached[T]) get(ctx context.Context) *T {
 	return c.latest
 }
 
-// refresh() replaces the latest value.
+// refresh replaces the latest value.
 func (c *cached[T]) refresh(done chan struct{}) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTime)
 	defer cancel()

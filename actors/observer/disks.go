@@ -23,8 +23,8 @@ type diskUses struct {
 	of map[string][]diskUse // oldest first
 }
 
-// add() returns by how much the used space of a disk has grown during the last hour. If the parameter "remember" is true,
-// add() also keeps the present value for later calls.
+// add returns by how much the used space of a disk has grown during the last hour. If the parameter "remember" is true,
+// add also keeps the present value for later calls.
 func (u *diskUses) add(d *wire.Disk, now time.Time, remember bool) (growth wire.DiskGrowth) {
 	if d.Free < 0 {
 		return growth

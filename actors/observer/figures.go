@@ -62,7 +62,7 @@ func count(in []wire.BrokerID, id wire.BrokerID) int {
 	return 0
 }
 
-// partition() describes a partition that this broker leads, or that has no leader.
+// partition describes a partition that this broker leads, or that has no leader.
 func (o *Observer) partition(topic string, id wire.TopicID, number int32, p *wire.Partition, minISR int) wire.PartitionFigures {
 	f := wire.PartitionFigures{
 		Topic: topic, Partition: number, Leader: p.Leader, Preferred: len(p.Replicas) > 0 && p.Leader == p.Replicas[0],

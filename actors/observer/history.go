@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type history has the samples of the last hour.
+// history has the samples of the last hour.
 type history struct {
 	mu      sync.Mutex
 	samples []wire.Sample // oldest first; a reader may still use this memory, so samples are never overwritten
@@ -20,7 +20,7 @@ func (h *history) all() []wire.Sample {
 	return h.samples
 }
 
-// add() appends a sample. If the clock was set back, it first removes the samples that are now in the future.
+// add appends a sample. If the clock was set back, it first removes the samples that are now in the future.
 func (h *history) add(s wire.Sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// merge() adds the reports of brokers to a report of the cluster. survey() must have added all topics to that report
+// merge adds the reports of brokers to a report of the cluster. survey must have added all topics to that report
 // before. The parameter "histories" has the samples of all brokers, including dead ones. The result lists the partitions
 // in which groups have a lag.
 func merge(merged *wire.ClusterReport, reports []*wire.BrokerReport, histories []wire.BrokerHistory) []lagging {
@@ -78,7 +78,7 @@ func withEnds(ends []wire.Offset, partitions int, reported []wire.PartitionOffse
 	return ends
 }
 
-// The type lagging is a partition in which a group has not committed all records.
+// lagging is a partition in which a group has not committed all records.
 type lagging struct {
 	group     int // index in ClusterReport.Groups
 	topic     string
@@ -88,7 +88,7 @@ type lagging struct {
 }
 
 // measureLag replaces the committed offsets of a group by its lag, in total and for each topic. The parameter "number" is the
-// group's index in ClusterReport.Groups. end() returns the high watermark of a partition.
+// group's index in ClusterReport.Groups. end returns the high watermark of a partition.
 func measureLag(g *wire.GroupReport, number int, end func(topic string, partition int32) wire.Offset) (late []lagging) {
 	if g.Share != nil {
 		g.Lag, g.LagTime, g.Committed = g.Share.Lag, g.Share.Oldest, nil
@@ -135,7 +135,7 @@ func measureMove(m *wire.Move, number int, reports []*wire.BrokerReport) {
 	}
 }
 
-// survey() adds facts from the metadata to a report of the cluster: the topics, the number of partitions of each broker, and the
+// survey adds facts from the metadata to a report of the cluster: the topics, the number of partitions of each broker, and the
 // partitions that are being reassigned or have a problem. It returns the ids of the partitions in merged.Moves.
 func survey(merged *wire.ClusterReport, view wire.View) (moving []wire.TopicPartition) {
 	names := view.TopicNames()
@@ -205,7 +205,7 @@ func addTo[T any](list *[]T, leftOut *int, element T) bool {
 	return true
 }
 
-// sum() adds up the histories of brokers. The result ends with the last interval for which all running brokers have a
+// sum adds up the histories of brokers. The result ends with the last interval for which all running brokers have a
 // sample. Brokers take their samples at slightly different times, and a sum without some brokers would look like a drop in
 // traffic.
 func sum(running, dead [][]wire.Sample) []wire.Sample {

@@ -9,7 +9,7 @@ import (
 )
 
 // BenchmarkDecodeAndMerge measures how long a broker takes to decode the reports of two other brokers, and to merge their histories. The metadata
-// image has no topics, so merge() skips the topics of the reports. BenchmarkObserve of package actors has topics.
+// image has no topics, so merge skips the topics of the reports. BenchmarkObserve of package actors has topics.
 func BenchmarkDecodeAndMerge(b *testing.B) {
 	for _, topics := range []int{1_000, 10_000} {
 		b.Run(fmt.Sprint("topics=", topics), func(b *testing.B) {

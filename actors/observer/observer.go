@@ -131,7 +131,7 @@ func (o *Observer) Broker(ctx context.Context, q *wire.ReportRequest) *wire.Brok
 	return r
 }
 
-// disks() describes the log directories of this broker.
+// disks describes the log directories of this broker.
 func (o *Observer) disks() (disks []wire.Disk) {
 	sizes := o.Partitions.LogBytesByDir()
 	for _, dir := range o.Dirs {
@@ -202,7 +202,7 @@ func (o *Observer) measureAges(ctx context.Context, groups []wire.GroupReport, l
 
 var errFenced = errors.New("it is fenced")
 
-// ask() returns the report of a broker, with all known samples of that broker, including those from earlier reports.
+// ask returns the report of a broker, with all known samples of that broker, including those from earlier reports.
 func (o *Observer) ask(ctx context.Context, broker wire.Broker, q wire.ReportRequest) (report *wire.BrokerReport, err error) {
 	if broker.ID == o.Sys.Self {
 		q.Since = 1 // with 0, the report would also have the samples of other brokers, which this broker has already
@@ -221,7 +221,7 @@ func (o *Observer) ask(ctx context.Context, broker wire.Broker, q wire.ReportReq
 	return report, nil
 }
 
-// ahead() returns how far the clock of another broker is ahead of this broker's clock. It assumes that the other broker has read its
+// ahead returns how far the clock of another broker is ahead of this broker's clock. It assumes that the other broker has read its
 // clock halfway between the request and the answer. The result is 0 if the other broker has an older version, and sends no time.
 func ahead(other, asked, answered time.Time) time.Duration {
 	if other.IsZero() {
@@ -230,8 +230,8 @@ func ahead(other, asked, answered time.Time) time.Duration {
 	return other.Sub(asked.Add(answered.Sub(asked) / 2))
 }
 
-// askAll calls ask() for all given brokers at the same time. It returns one answer for each broker, in the same order, and the
-// brokers for which ask() has returned an error.
+// askAll calls ask for all given brokers at the same time. It returns one answer for each broker, in the same order, and the
+// brokers for which ask has returned an error.
 func askAll[T any](brokers []wire.Broker, ask func(wire.Broker) (T, error)) (answers []T, missing []wire.MissingReport) {
 	answers = make([]T, len(brokers))
 	errs := make([]error, len(brokers))
@@ -248,7 +248,7 @@ func askAll[T any](brokers []wire.Broker, ask func(wire.Broker) (T, error)) (ans
 	return answers, missing
 }
 
-// call() sends a request to another broker, unless that broker is fenced, and waits for the answer.
+// call sends a request to another broker, unless that broker is fenced, and waits for the answer.
 func (o *Observer) call(ctx context.Context, broker wire.Broker, kind wire.Kind, q, answer wire.Message) error {
 	if broker.Fenced {
 		return errFenced
@@ -257,7 +257,7 @@ func (o *Observer) call(ctx context.Context, broker wire.Broker, kind wire.Kind,
 	return o.Sys.Forwards.Call(ctx, to, kind, q, answer)
 }
 
-// reason() returns why a broker has sent no report, in words for operators.
+// reason returns why a broker has sent no report, in words for operators.
 func reason(err error) string {
 	switch {
 	case errors.Is(err, errFenced):

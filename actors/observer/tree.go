@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type node is an actor in the list of a broker's actors. The list is a tree: each actor stands below its parent.
+// node is an actor in the list of a broker's actors. The list is a tree: each actor stands below its parent.
 type node struct {
 	system.Vitals        // Vitals.Name is the actor's id in the runtime
 	name          string // for operators, unique
@@ -59,7 +59,7 @@ func mostUrgent(all []*node, count int) []*node {
 	return first[:min(count, len(first))]
 }
 
-// The type branch is an actor that the tree shows.
+// branch is an actor that the tree shows.
 type branch struct {
 	*node
 	depth   int
@@ -67,7 +67,7 @@ type branch struct {
 	below   []*branch
 }
 
-// tree() selects the actors whose name contains q.Filter, and sorts them with moreUrgent. It skips the first q.Skip
+// tree selects the actors whose name contains q.Filter, and sorts them with moreUrgent. It skips the first q.Skip
 // actors, and returns the next q.Limit actors as a tree, which also has the actors above them. The second result is the
 // number of actors that match the filter.
 func tree(all []node, q *wire.ListActors) ([]*branch, int) {
@@ -115,7 +115,7 @@ func tree(all []node, q *wire.ListActors) ([]*branch, int) {
 	return flatten(nil, top), len(matching)
 }
 
-// flatten() appends actors, each followed by those below it.
+// flatten appends actors, each followed by those below it.
 func flatten(to, branches []*branch) []*branch {
 	for _, b := range branches {
 		to = flatten(append(to, b), b.below)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The variable "bug" is the name of the planted bug that is switched on, or empty.
+// bug is the name of the planted bug that is switched on, or empty.
 var bug = os.Getenv("TROUPE_MUTANT")
 
 // The switches, with the names of their bugs. The comments are in bugs.go.
@@ -49,7 +49,7 @@ func Pause() { time.Sleep(100 * time.Millisecond) }
 // again, after a short pause. The bug MarkerEpochNotChecked also turns on this fault.
 var MarkersRepeated = is("markers-repeated")
 
-// The variable "known" is true if TROUPE_MUTANT names an existing bug.
+// known is true if TROUPE_MUTANT names an existing bug.
 var known bool
 
 func is(name string) bool {

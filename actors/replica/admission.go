@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type admission is the admission control of a partition. It limits the bytes in flight, and keeps a list of every
+// admission is the admission control of a partition. It limits the bytes in flight, and keeps a list of every
 // Produce without an answer. When the replica actor stops, the messages in its mailbox are lost. So the admission control
 // answers the producers of these messages.
 //
@@ -57,12 +57,12 @@ type produceMsg struct {
 	prev, next  *produceMsg // in the ring of its admission; nil once answered
 }
 
-// The type coordinated has the fields of a produceMsg that only coordinators set. The leader answers the batches of
+// coordinated has the fields of a produceMsg that only coordinators set. The leader answers the batches of
 // coordinators only once they are committed.
 type coordinated struct {
 	trusted bool             // the message is from a coordinator
 	epoch   wire.LeaderEpoch // only the leader of this epoch may append the batch; NoEpoch: any leader
-	// The field "enlists" is the producer whose transaction must include the partition (see Partitions.Enlist). A message with this
+	// enlists is the producer whose transaction must include the partition (see Partitions.Enlist). A message with this
 	// field has no batch.
 	enlists *wire.ProducerIdentity
 	// If the field "urgent" is set, the message is admitted even if too many bytes are in flight. The field is set for messages without a
@@ -72,9 +72,9 @@ type coordinated struct {
 
 var produceMsgs = sync.Pool{New: func() any { return new(produceMsg) }}
 
-// admit() takes ownership of p. It returns the message for the replica actor, and the address of that actor. It waits while
+// admit takes ownership of p. It returns the message for the replica actor, and the address of that actor. It waits while
 // the first replica actor opens its log, and while too many bytes are in flight. If nothing is in flight, it admits even a
-// batch that is larger than the limit. While the partition refuses producers, admit() answers p itself and returns nil.
+// batch that is larger than the limit. While the partition refuses producers, admit answers p itself and returns nil.
 func (a *admission) admit(p *wire.Produce) (*produceMsg, *actor.PID) {
 	bytes := int64(len(p.Batches))
 	a.mu.Lock()
@@ -93,7 +93,7 @@ func (a *admission) admit(p *wire.Produce) (*produceMsg, *actor.PID) {
 	return m, pid
 }
 
-// add() creates the message for p and adds it to the ring. The caller holds the mutex.
+// add creates the message for p and adds it to the ring. The caller holds the mutex.
 func (a *admission) add(p *wire.Produce) *produceMsg {
 	m := produceMsgs.Get().(*produceMsg)
 	m.Produce, m.admission, m.bytes = p, a, int64(len(p.Batches))
@@ -124,7 +124,7 @@ func (a *admission) admitNow(p *wire.Produce, from coordinated) (*produceMsg, *a
 	return nil, nil
 }
 
-// leave() removes m from the ring. It returns false if m has been answered already.
+// leave removes m from the ring. It returns false if m has been answered already.
 func (a *admission) leave(m *produceMsg) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -138,10 +138,10 @@ func (a *admission) leave(m *produceMsg) bool {
 	return true
 }
 
-// answer() replies to m, unless m got its reply from refuse() already. Only the replica actor calls answer().
+// answer replies to m, unless m got its reply from refuse already. Only the replica actor calls answer.
 func (m *produceMsg) answer(reply wire.ProduceReply) {
 	if !m.admission.leave(m) {
-		return // another goroutine may still read m in refuse(), so m does not return to the pool
+		return // another goroutine may still read m in refuse, so m does not return to the pool
 	}
 	p := m.Produce
 	*m = produceMsg{}
@@ -149,7 +149,7 @@ func (m *produceMsg) answer(reply wire.ProduceReply) {
 	p.Done.ProduceDone(p.Slot, reply)
 }
 
-// open() makes the partition accept producers. Their messages go to the replica actor with this pid.
+// open makes the partition accept producers. Their messages go to the replica actor with this pid.
 func (a *admission) open(pid *actor.PID) {
 	a.mu.Lock()
 	a.state, a.pid = admissionOpen, pid
@@ -164,7 +164,7 @@ func (a *admission) stateChanged() {
 	}
 }
 
-// refuse() answers all waiting producers with an error. New producers get the same answer until the next call of open().
+// refuse answers all waiting producers with an error. New producers get the same answer until the next call of open.
 func (a *admission) refuse(why error, hint wire.LeaderHint) {
 	a.mu.Lock()
 	a.state, a.why, a.hint, a.pid = admissionRefuses, why, hint, nil
@@ -185,14 +185,14 @@ func (a *admission) refuse(why error, hint wire.LeaderHint) {
 	}
 }
 
-// address() returns the replica actor that accepts batches, or nil.
+// address returns the replica actor that accepts batches, or nil.
 func (a *admission) address() *actor.PID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.pid
 }
 
-// reason() returns why this broker does not lead the partition, and the broker that may lead it.
+// reason returns why this broker does not lead the partition, and the broker that may lead it.
 func (a *admission) reason() (wire.LeaderHint, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

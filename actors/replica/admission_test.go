@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type produced receives the answers to produce requests.
+// produced receives the answers to produce requests.
 type produced chan wire.ProduceReply
 
 func (p produced) ProduceDone(_ int, reply wire.ProduceReply) { p <- reply }
@@ -51,7 +51,7 @@ func TestPartitionWithoutLeaderRefusesProducers(t *testing.T) {
 	p.admission.open(actor.NewPID("", "replica"))
 	waiting, _ := p.admission.admit(&wire.Produce{Done: done})
 	p.admission.refuse(wire.NotLeaderOrFollower, wire.NoHint)
-	waiting.answer(wire.ProduceReply{}) // has no effect, because refuse() has already answered this request
+	waiting.answer(wire.ProduceReply{}) // has no effect, because refuse has already answered this request
 	p.admission.admit(&wire.Produce{Done: done})
 	p.admission.admitNow(&wire.Produce{Done: done}, coordinated{epoch: 1})
 	for n := range 3 {

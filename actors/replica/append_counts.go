@@ -28,11 +28,11 @@ type appendCount struct {
 	internal          bool         // whether coordinators instead of clients write to the topic
 
 	// appendCounts.mu guards the next two fields.
-	seen   wire.Traffic // value of the field "clients" at the latest call of measure()
+	seen   wire.Traffic // value of the field "clients" at the latest call of measure
 	recent wire.Traffic // traffic during the latest interval
 }
 
-// replicated() counts a batch that a follower has copied from its leader. A transaction marker does not count as a record,
+// replicated counts a batch that a follower has copied from its leader. A transaction marker does not count as a record,
 // because no producer has sent it.
 func (c *appendCount) replicated(head *record.Header, records, bytes int64) {
 	c.bytes.Add(bytes)
@@ -41,7 +41,7 @@ func (c *appendCount) replicated(head *record.Header, records, bytes int64) {
 	}
 }
 
-// led() counts a batch that the leader has appended.
+// led counts a batch that the leader has appended.
 func (c *appendCount) led(head *record.Header, records, bytes int64) {
 	if head.Control() {
 		c.bytes.Add(bytes)
@@ -52,12 +52,12 @@ func (c *appendCount) led(head *record.Header, records, bytes int64) {
 	c.clients.BytesIn.Add(bytes)
 }
 
-// total() returns the number of records and bytes in all appended batches.
+// total returns the number of records and bytes in all appended batches.
 func (c *appendCount) total() (records, bytes int64) {
 	return c.records.Load() + c.clients.RecordsIn.Load(), c.bytes.Load() + c.clients.BytesIn.Load()
 }
 
-// measure() stores the traffic of each topic since the previous call, scaled from the elapsed time to wire.SampleTime. It
+// measure stores the traffic of each topic since the previous call, scaled from the elapsed time to wire.SampleTime. It
 // returns the sum, without internal topics.
 func (c *appendCounts) measure(elapsed time.Duration) (sum wire.Traffic) {
 	c.mu.Lock()
@@ -85,7 +85,7 @@ func (c *appendCounts) measure(elapsed time.Duration) (sum wire.Traffic) {
 // maxDeletedCounts is the number of counts that are kept for deleted topics.
 const maxDeletedCounts = 10_000
 
-// of() returns the count of a topic, and creates it if necessary. Before it creates a count, it drops the counts of all
+// of returns the count of a topic, and creates it if necessary. Before it creates a count, it drops the counts of all
 // deleted topics if there are too many. The caller passes the number of existing topics.
 func (c *appendCounts) of(topic string, topics int, exists func(topic string) bool) *appendCount {
 	c.mu.Lock()
@@ -108,7 +108,7 @@ func (c *appendCounts) of(topic string, topics int, exists func(topic string) bo
 	return count
 }
 
-// all() returns the counts by topic name, including those of deleted topics.
+// all returns the counts by topic name, including those of deleted topics.
 func (c *appendCounts) all() map[string]*appendCount {
 	c.mu.Lock()
 	defer c.mu.Unlock()

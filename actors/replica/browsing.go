@@ -26,8 +26,8 @@ const (
 	firstBrowsePiece = 64 << 10
 	maxBrowsePiece   = 512 << 10
 	searchPause      = 3 // pause after each piece of a search, as a multiple of the time that the piece took
-	// maxBrowseStep is the number of bytes that the method backwards() may read in one step. If the offsets of a step have
-	// more bytes, backwards() repeats the step with fewer offsets.
+	// maxBrowseStep is the number of bytes that the method backwards may read in one step. If the offsets of a step have
+	// more bytes, backwards repeats the step with fewer offsets.
 	maxBrowseStep = 8 << 20
 )
 
@@ -63,7 +63,7 @@ func (ps *Partitions) HoldSearches() (release func()) {
 	return func() { <-ps.searching }
 }
 
-// The type browsing is a request that is being answered.
+// browsing is a request that is being answered.
 type browsing struct {
 	ps       *Partitions
 	ctx      context.Context // ends after browseTime
@@ -112,7 +112,7 @@ func failedBrowse(err error) wire.BrowsedPartition {
 	}
 }
 
-// backwards() returns the last records of a range, and the start of the part that it has read. Batches can only be read
+// backwards returns the last records of a range, and the start of the part that it has read. Batches can only be read
 // forwards. So the method first reads the last offsets of the range, and then, step by step, the offsets before them.
 // After a step with few bytes, the next step covers twice as many offsets.
 func (b *browsing) backwards(from, before wire.Offset) (records []wire.BrowsedRecord, reached wire.Offset, err error) {
@@ -142,7 +142,7 @@ func (b *browsing) backwards(from, before wire.Offset) (records []wire.BrowsedRe
 	return records, before, nil
 }
 
-// The type sweep reads a range forwards, up to the limit of records or until the time is over. If sweep.last is true, it
+// sweep reads a range forwards, up to the limit of records or until the time is over. If sweep.last is true, it
 // reads the whole range, but at most about maxBrowseStep bytes, and keeps the last records.
 type sweep struct {
 	*browsing
@@ -180,7 +180,7 @@ func (s *sweep) run() error {
 	return nil
 }
 
-// piece() copies about the given number of bytes from the log, and returns the aborted transactions in them. It returns no buffer
+// piece copies about the given number of bytes from the log, and returns the aborted transactions in them. It returns no buffer
 // if the log has no more records. Aborted transactions are known only below the last stable offset.
 func (s *sweep) piece(size int) (*wire.Buffer, record.Aborted, error) {
 	var (
@@ -206,7 +206,7 @@ func (s *sweep) piece(size int) (*wire.Buffer, record.Aborted, error) {
 	return batches, record.NewAborted(aborted), nil
 }
 
-// batches() reads the complete batches in b. It returns false at the end of the range, and once it has enough records.
+// batches reads the complete batches in b. It returns false at the end of the range, and once it has enough records.
 func (s *sweep) batches(b []byte, aborted *record.Aborted) bool {
 	for s.next < s.before {
 		h, batch, rest, err := record.Next(b)
@@ -222,7 +222,7 @@ func (s *sweep) batches(b []byte, aborted *record.Aborted) bool {
 	return false
 }
 
-// batch() adds the selected records of a batch. It returns false once there are enough.
+// batch adds the selected records of a batch. It returns false once there are enough.
 func (s *sweep) batch(h *record.Header, batch []byte, aborted bool) bool {
 	claim, ok := s.ps.Memory.Work.Claim(expandedBytes(h))
 	if !ok { // the broker is stopping
@@ -262,7 +262,7 @@ func expandedBytes(h *record.Header) int64 {
 	return record.DecompressedBytes(h.Size(), record.DefaultMaxDecompressed)
 }
 
-// sample() returns what all records of a batch have in common.
+// sample returns what all records of a batch have in common.
 func (s *sweep) sample(h *record.Header, aborted bool) wire.BrowsedRecord {
 	sample := wire.BrowsedRecord{Producer: wire.NoProducer, Timestamp: h.MaxTimestamp}
 	if h.Transactional() {
@@ -280,7 +280,7 @@ func (s *sweep) sample(h *record.Header, aborted bool) wire.BrowsedRecord {
 	return sample
 }
 
-// add() appends a record to s.records, and returns false once there are enough records.
+// add appends a record to s.records, and returns false once there are enough records.
 func (s *sweep) add(r wire.BrowsedRecord) bool {
 	s.records = append(s.records, r)
 	if s.last {
@@ -320,7 +320,7 @@ func (s *sweep) selectsHeader() bool {
 	})
 }
 
-// copied() returns a copy of the present record, with shortened key, value and headers.
+// copied returns a copy of the present record, with shortened key, value and headers.
 func (s *sweep) copied(r wire.BrowsedRecord) wire.BrowsedRecord {
 	rec := &s.rec
 	r.Offset, r.Timestamp = rec.Offset, rec.Timestamp

@@ -75,7 +75,7 @@ func (h *heldBack) add(p *Partition, now time.Time) {
 	}
 }
 
-// offline() returns whether clients cannot use the partition, or this broker should lead it and does not.
+// offline returns whether clients cannot use the partition, or this broker should lead it and does not.
 func (p *Partition) offline(image *metadata.Local) bool {
 	state, ok := image.Partition(p.TP.Topic, p.TP.Partition)
 	switch {

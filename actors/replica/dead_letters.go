@@ -95,7 +95,7 @@ type deadLetterCopy struct {
 	headers []record.RecordHeader // reused for each record
 }
 
-// run() copies as many dead letters as fit into one batch. It returns the offset below which all are copied.
+// run copies as many dead letters as fit into one batch. It returns the offset below which all are copied.
 func (c *deadLetterCopy) run() (next wire.Offset, err error) {
 	ps := c.partitions
 	topic, whole, err := c.findTopic()
@@ -150,7 +150,7 @@ func (c *deadLetterCopy) findTopic() (topic wire.Topic, whole bool, err error) {
 	return topic, to.Copy, nil
 }
 
-// build() fills the builder with dead letters. It returns the offset of the first dead letter that does not fit into the batch. If all
+// build fills the builder with dead letters. It returns the offset of the first dead letter that does not fit into the batch. If all
 // fit, it returns the offset after the last one.
 func (c *deadLetterCopy) build() (next wire.Offset, err error) {
 	if last := c.dead[len(c.dead)-1].Last; last >= c.limit { // a new leader may not know yet that the records are committed
@@ -177,7 +177,7 @@ func (c *deadLetterCopy) build() (next wire.Offset, err error) {
 	return next, nil
 }
 
-// add() appends the dead letter for a record to the batch. It returns false if the batch has no room for it.
+// add appends the dead letter for a record to the batch. It returns false if the batch has no room for it.
 func (c *deadLetterCopy) add(d *share.DeadLetters, r *record.Record) bool {
 	names, tp := &deadLetterHeaders, c.source.TP
 	message := "Offset delivery count exceeded the threshold." // these texts are the same as in Kafka
@@ -236,7 +236,7 @@ func (s *deadLetterSource) close() {
 	s.batch, s.claim = nil, wire.Claim{}
 }
 
-// find() returns the first record between two offsets, both inclusive, or nil. If only the offset of a record is known,
+// find returns the first record between two offsets, both inclusive, or nil. If only the offset of a record is known,
 // the returned record has no data. The result is valid until the next call.
 func (s *deadLetterSource) find(from, last wire.Offset) (*record.Record, error) {
 	for from <= last {
@@ -271,7 +271,7 @@ func (s *deadLetterSource) find(from, last wire.Offset) (*record.Record, error) 
 	return nil, nil
 }
 
-// open() reads the batch that contains an offset. If no batch contains the offset, it reads the next batch. It returns false at the end of the log.
+// open reads the batch that contains an offset. If no batch contains the offset, it reads the next batch. It returns false at the end of the log.
 func (s *deadLetterSource) open(at wire.Offset) (found bool, err error) {
 	s.close()
 	records, err := s.log.Read(at, s.limit, 1, true)

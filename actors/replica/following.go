@@ -22,7 +22,7 @@ func (r *replicaActor) following(ctx actor.Context) {
 	}
 }
 
-// truncating() handles the messages to this replica while another goroutine truncates its log. During that time the replica
+// truncating handles the messages to this replica while another goroutine truncates its log. During that time the replica
 // cannot append, and the leader's messages still refer to the old end of the log.
 func (r *replicaActor) truncating(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
@@ -78,7 +78,7 @@ func (r *replicaActor) onBecomeFollower(msg *becomeFollower) {
 	}
 }
 
-// follow() makes this replica a follower. No other function does so.
+// follow makes this replica a follower. No other function does so.
 func (r *replicaActor) follow(epoch wire.LeaderEpoch, leader wire.BrokerID, pid *actor.PID, fsync, confirmed bool) {
 	next := wire.NoHint
 	if leader != wire.NoBroker {
@@ -162,7 +162,7 @@ func (r *replicaActor) onAppend(ctx actor.Context, m *wire.Append) {
 	r.performFollower(effects)
 }
 
-// write() appends batches unchanged. Batches that cannot be written are not acknowledged. The leader sends them again, and
+// write appends batches unchanged. Batches that cannot be written are not acknowledged. The leader sends them again, and
 // removes this replica from the ISR if it lags for too long. If the batches belong to several segments, the first batches
 // may be written even if a later write fails.
 func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, written bool) {

@@ -91,7 +91,7 @@ type forwardPart struct {
 	parts []int // indexes of the partitions in the request
 }
 
-// split() divides the n partitions of a request among the brokers that lead them.
+// split divides the n partitions of a request among the brokers that lead them.
 func (f *Forwarder) split(n int, which func(i int) (wire.TopicID, int32)) []forwardPart {
 	var list []forwardPart
 	for i := range n {
@@ -106,7 +106,7 @@ func (f *Forwarder) split(n int, which func(i int) (wire.TopicID, int32)) []forw
 	return list
 }
 
-// each() calls a function for all parts at the same time, and waits until all calls have returned.
+// each calls a function for all parts at the same time, and waits until all calls have returned.
 func each(list []forwardPart, do func(forwardPart)) {
 	if len(list) == 1 {
 		do(list[0])
@@ -119,7 +119,7 @@ func each(list []forwardPart, do func(forwardPart)) {
 	all.Wait()
 }
 
-// pick() returns the elements of a list at the indexes in parts.
+// pick returns the elements of a list at the indexes in parts.
 func pick[T any](list []T, parts []int) []T {
 	picked := make([]T, len(parts))
 	for i, part := range parts {
@@ -128,9 +128,9 @@ func pick[T any](list []T, parts []int) []T {
 	return picked
 }
 
-// combine() divides a request for n partitions among the brokers that lead them, and returns one result for each partition, in the order
-// of the request. which(i) returns the i-th partition, and ask() returns the results of one broker. If that broker does not answer,
-// failed() returns the result for each of its partitions.
+// combine divides a request for n partitions among the brokers that lead them, and returns one result for each partition, in the order
+// of the request. which(i) returns the i-th partition, and ask returns the results of one broker. If that broker does not answer,
+// failed returns the result for each of its partitions.
 func combine[T any](f *Forwarder, n int, which func(i int) (wire.TopicID, int32), ask func(forwardPart) ([]T, error), failed func(error) T) []T {
 	all := make([]T, n)
 	each(f.split(n, which), func(s forwardPart) {

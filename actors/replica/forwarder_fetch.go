@@ -60,7 +60,7 @@ func (f *Forwarder) FetchElsewhere(ctx context.Context, req *wire.FetchRequest) 
 	return trim(fetched, req.MaxBytes)
 }
 
-// put() replaces the results for one part of the request.
+// put replaces the results for one part of the request.
 func put(fetched []wire.Fetched, s forwardPart, got []wire.Fetched) {
 	for at, i := range s.parts {
 		fetched[i].Records.Release()
@@ -68,7 +68,7 @@ func put(fetched []wire.Fetched, s forwardPart, got []wire.Fetched) {
 	}
 }
 
-// trim() removes records from a combined answer that is larger than maxBytes. The first partition with records keeps
+// trim removes records from a combined answer that is larger than maxBytes. The first partition with records keeps
 // its records, even if they exceed maxBytes.
 func trim(fetched []wire.Fetched, maxBytes int) []wire.Fetched {
 	bytes := 0
@@ -82,7 +82,7 @@ func trim(fetched []wire.Fetched, maxBytes int) []wire.Fetched {
 	return fetched
 }
 
-// enough() returns whether an answer can be sent without waiting for more records.
+// enough returns whether an answer can be sent without waiting for more records.
 func enough(fetched []wire.Fetched, req *wire.FetchRequest) bool {
 	bytes := 0
 	for i := range fetched {
@@ -113,7 +113,7 @@ func allFailed(n int, err error) []wire.Fetched {
 	return slices.Repeat([]wire.Fetched{failedFetch(err, wire.NoHint)}, n)
 }
 
-// unpack() gives each partition its records from a forwarded answer. The records share the answer's buffer.
+// unpack gives each partition its records from a forwarded answer. The records share the answer's buffer.
 func unpack(a *wire.Forwarded, n int) []wire.Fetched {
 	defer a.Buffer.Release()
 	var reply wire.FetchReply

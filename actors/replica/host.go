@@ -174,7 +174,7 @@ func (h *Host) Followed(image *metadata.Local, answers []func()) {
 	}
 }
 
-// inform() reports an event on this broker to the controller.
+// inform reports an event on this broker to the controller.
 func (h *Host) inform(command metadata.Command) { h.Controller.Report(command, func() {}) }
 
 // Stop stops the actors of all topics. The method Stopped returns true once they have ended.
@@ -203,7 +203,7 @@ type localTopic struct {
 	dirs  map[int32]*storage.Dir
 }
 
-// The type successor is a new topic that waits until this broker has removed an earlier topic with the same name. The
+// successor is a new topic that waits until this broker has removed an earlier topic with the same name. The
 // logs of both topics have the same paths. The successors in LeaderView are something else: replicas that could be
 // elected.
 type successor struct {
@@ -211,9 +211,9 @@ type successor struct {
 	parts []wire.TopicPartition
 }
 
-// follow() adapts this broker to a new image. It looks only at the differences, since a topic may have thousands of
-// partitions of which one has changed. If the configuration of the brokers has changed, follow() updates all topics. If a
-// broker has changed, follow() updates the partitions that this broker leads and that have a replica on the changed
+// follow adapts this broker to a new image. It looks only at the differences, since a topic may have thousands of
+// partitions of which one has changed. If the configuration of the brokers has changed, follow updates all topics. If a
+// broker has changed, follow updates the partitions that this broker leads and that have a replica on the changed
 // broker. That replica may have another address, or may be able to join the ISR now.
 func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.Delta) {
 	changed := make(map[wire.TopicID]map[int32]struct{})
@@ -254,7 +254,7 @@ func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 	}
 }
 
-// reconcile() adapts the partitions of a topic with the given numbers to the image. If that list is nil, it adapts all partitions.
+// reconcile adapts the partitions of a topic with the given numbers to the image. If that list is nil, it adapts all partitions.
 func (h *Host) reconcile(ctx actor.Context, image *metadata.Local, id wire.TopicID, numbers []int32) {
 	topic, exists := image.TopicByID(id)
 	local := h.topics[id]
@@ -290,7 +290,7 @@ func (h *Host) reconcile(ctx actor.Context, image *metadata.Local, id wire.Topic
 	ctx.Send(r.local.pid, r.changed)
 }
 
-// The type reconciliation is the state of one call of reconcile.
+// reconciliation is the state of one call of reconcile.
 type reconciliation struct {
 	host    *Host
 	ctx     actor.Context
@@ -333,7 +333,7 @@ func (r *reconciliation) partition(n int32) {
 	r.changed.assignments = append(r.changed.assignments, r.host.assignmentOf(r.image, known, r.local.dirs[n], &state, &r.config))
 }
 
-// known() returns a partition that this broker has already, or nil.
+// known returns a partition that this broker has already, or nil.
 func (r *reconciliation) known(n int32) *Partition {
 	if r.local == nil || int(n) >= len(r.local.parts) {
 		return nil
@@ -391,7 +391,7 @@ func (h *Host) dropSuccessor(id wire.TopicID) {
 	}
 }
 
-// add() spawns the actor of a topic.
+// add spawns the actor of a topic.
 func (h *Host) add(ctx actor.Context, id wire.TopicID, name string) *localTopic {
 	logger := h.Sys.Logger.With("topic", name)
 	cfg := topicConfig{

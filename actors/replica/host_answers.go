@@ -4,13 +4,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type barrier holds back replies until the partitions that they concern can be used.
+// barrier holds back replies until the partitions that they concern can be used.
 type barrier struct {
 	partitions int
 	replies    []func()
 }
 
-// await() registers a partition that is not ready yet. The next call of answerWhenReady holds back its replies until this
+// await registers a partition that is not ready yet. The next call of answerWhenReady holds back its replies until this
 // partition is ready.
 func (h *Host) await(tp wire.TopicPartition) {
 	if _, waiting := h.expected[tp]; !waiting {

@@ -36,7 +36,7 @@ type conditionTick struct{ tp wire.TopicPartition }
 // conditionPause is how long to wait before a condition is reported again.
 const conditionPause = time.Second
 
-// The type conditions has the newest condition of each replica whose condition is being reported. Each replica has only one
+// conditions has the newest condition of each replica whose condition is being reported. Each replica has only one
 // report at a time. Otherwise a delayed old report could overwrite a newer one.
 type conditions map[wire.TopicPartition]metadata.ReplicaCondition
 
@@ -88,7 +88,7 @@ func (h *Host) leaveDamaged(msg *conditionReported) {
 	}
 }
 
-// superseded() returns whether another replica leads, and this broker's replica is in neither the ISR nor the ELR. It
+// superseded returns whether another replica leads, and this broker's replica is in neither the ISR nor the ELR. It
 // returns false if the image is from before the registration of this process: in a newer image, the replica may be in
 // the ISR.
 func (h *Host) superseded(image *metadata.Local, state *wire.Partition) bool {

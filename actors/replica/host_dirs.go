@@ -111,7 +111,7 @@ func (h *Host) dirByID(id metadata.DirectoryID) *storage.Dir {
 	return nil
 }
 
-// emptiest() returns the online log directory with the fewest logs.
+// emptiest returns the online log directory with the fewest logs.
 func (h *Host) emptiest() *storage.Dir {
 	var best *storage.Dir
 	for _, d := range h.Dirs {

@@ -9,7 +9,7 @@ import (
 // This file reports the log end offsets of this broker's replicas to the controller. The controller needs them after a
 // recovery of the cluster, and before it elects a replica that is not in the ISR.
 
-// The type reported is the outcome of a report to the controller.
+// reported is the outcome of a report to the controller.
 type reported struct{ err error }
 
 // reportTick makes the broker actor check again whether the controller waits for a report.

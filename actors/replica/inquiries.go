@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type inquiries is an actor. While this broker has no lease, the actor finds out whether this broker still leads its
+// inquiries is an actor. While this broker has no lease, the actor finds out whether this broker still leads its
 // partitions. For each partition, the actor asks all brokers that could lead instead. If one of them does not confirm the
 // leadership in time, this broker stops serving the clients of the partition. The rules are in cluster/replica/inquiry.go.
 //
@@ -94,7 +94,7 @@ func (q *inquiries) onTick(ctx actor.Context) {
 	})
 }
 
-// inquire() asks each broker about all partitions that it could lead instead of this broker.
+// inquire asks each broker about all partitions that it could lead instead of this broker.
 func (q *inquiries) inquire(ctx actor.Context, now time.Time) {
 	questions := make(map[system.Peer]*inquirySent)
 	q.partitions.Each(func(p *Partition) bool {
@@ -122,7 +122,7 @@ func (q *inquiries) inquire(ctx actor.Context, now time.Time) {
 	}
 }
 
-// post() sends a request. The actor gets the answer as a message. If the request fails, there is no message.
+// post sends a request. The actor gets the answer as a message. If the request fails, there is no message.
 func (q *inquiries) post(ctx actor.Context, to system.Peer, question *inquirySent) {
 	req := &wire.ListOffsetsRequest{Partitions: make([]wire.ListOffsets, len(question.about))}
 	for i, about := range question.about {
@@ -197,8 +197,8 @@ func (ps *Partitions) StopInquiries() {
 // LeaseEnded makes the inquiries actor ask the other brokers at once.
 func (ps *Partitions) LeaseEnded() { ps.Sys.SendNamed("inquiries", &inquiryTick{}) }
 
-// serves() returns whether a leading replica may answer clients now. While the lease is valid, the inquiries actor keeps
-// Partitions.steady set, so that serves() need not read the clock for each request.
+// serves returns whether a leading replica may answer clients now. While the lease is valid, the inquiries actor keeps
+// Partitions.steady set, so that serves need not read the clock for each request.
 func (ps *Partitions) serves(p *Partition, view *LeaderView) bool {
 	return view != nil && (ps.steady.Load() || planted.LeaseNotChecked || len(view.successors) == 0 || ps.Leased() ||
 		ps.Sys.Now().Before(replica.ServesUntil(ps.LeaseEnd(), p.confirmedAt())))

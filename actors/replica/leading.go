@@ -80,14 +80,14 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	r.guards = replica.NewGuards[*produceMsg](r.producers, int(r.partitions.BytesInFlight/guardedShare))
 	r.behavior.Become(r.leading)
 	r.streams.tick = system.Alarm{Sys: r.sys, Actor: r.self, Message: &leaderTick{epoch}, MinPause: minTickPause}
-	_ = r.streams.follow(msg) // without reportLinked: perform() sends Probes, and so notices which followers have no link
+	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
 	r.publish()
 	r.perform(effects)
 	r.logger.Info("became leader", "leader_epoch", epoch, "leo", r.log.EndOffset(), "hw", r.leader.HighWatermark(), "isr", msg.leadership.ISR)
 	ctx.Send(r.owner, &replicaReady{partition: r.partition.TP.Partition, run: r.run, epoch: epoch})
 }
 
-// publish() updates the view that readers see, and wakes the fetches that can read more records.
+// publish updates the view that readers see, and wakes the fetches that can read more records.
 func (r *replicaActor) publish() {
 	start, highWatermark := r.leader.LogStartOffset(), r.leader.HighWatermark()
 	r.partition.Show(&LeaderView{
@@ -148,7 +148,7 @@ func (r *replicaActor) onProduce(m *produceMsg) {
 	r.perform(effects)
 }
 
-// refuse() answers a batch that was not appended.
+// refuse answers a batch that was not appended.
 func (r *replicaActor) refuse(m *produceMsg, why error) {
 	m.Buffer.Release()
 	r.metrics.refuse(wire.Code(why))
@@ -184,7 +184,7 @@ func (r *replicaActor) checkProducer(m *produceMsg, head *record.Header) (settle
 	return false, err
 }
 
-// admit() returns an error if a batch must not be appended. A leader that may have been replaced rejects batches of
+// admit returns an error if a batch must not be appended. A leader that may have been replaced rejects batches of
 // clients. Such a leader still accepts batches of coordinators: it acknowledges them only after they are committed, and a replaced
 // leader cannot commit them.
 func (r *replicaActor) admit(m *produceMsg) error {
@@ -197,12 +197,12 @@ func (r *replicaActor) admit(m *produceMsg) error {
 	return r.leader.Admit(m.Acks)
 }
 
-// serves() returns whether this leader may answer clients.
+// serves returns whether this leader may answer clients.
 func (r *replicaActor) serves() bool {
 	return r.partitions.serves(r.partition, r.partition.view.Load())
 }
 
-// perform() carries out the effects that a method of replica.Leader has returned. The order is fixed: persist, publish and
+// perform carries out the effects that a method of replica.Leader has returned. The order is fixed: persist, publish and
 // answer, send, propose, and set the timers.
 func (r *replicaActor) perform(effects replica.Effects) {
 	if effects.Sync {

@@ -30,7 +30,7 @@ type becomeFollower struct {
 	unconfirmed bool
 }
 
-// The type configure gives a replica a changed topic configuration.
+// configure gives a replica a changed topic configuration.
 type configure struct {
 	log    storage.LogConfig
 	minISR int

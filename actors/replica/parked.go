@@ -9,7 +9,7 @@ import (
 // watermark has passed it, its deadline is reached, or the replica no longer leads. The rules are in
 // cluster/replica/parked.go.
 
-// settle() answers a produce request, or parks it until it may be answered. The argument "end" is the offset after the request's batch.
+// settle answers a produce request, or parks it until it may be answered. The argument "end" is the offset after the request's batch.
 func (r *replicaActor) settle(m *produceMsg, end wire.Offset) {
 	if m.Acks != wire.AcksAll || planted.AckBeforeISR || end <= r.leader.HighWatermark() {
 		r.acknowledge(m)
@@ -23,7 +23,7 @@ func (r *replicaActor) acknowledge(m *produceMsg) {
 	m.answer(wire.ProduceReply{BaseOffset: m.base, LogStartOffset: r.leader.LogStartOffset(), Leader: wire.NoHint})
 }
 
-// advanced() publishes a new high watermark, and answers the producers that waited for it.
+// advanced publishes a new high watermark, and answers the producers that waited for it.
 func (r *replicaActor) advanced(highWatermark wire.Offset) {
 	r.log.SetHighWatermark(highWatermark)
 	r.publish()

@@ -21,11 +21,11 @@ type Partition struct {
 	TP        wire.TopicPartition
 	admission admission
 	view      atomic.Pointer[LeaderView] // nil while this broker's replica does not lead
-	// The field "followed" is the view of a follower for the consumers in its rack; nil while the replica does not follow.
+	// followed is the view of a follower for the consumers in its rack; nil while the replica does not follow.
 	followed atomic.Pointer[FollowerView]
 	parking  wire.Parking // fetches that wait for the high watermark
 	stable   wire.Parking // read_committed fetches, which wait for the last stable offset
-	// The field "confirmed" is the latest time at which certainly no other replica led the partition. Either this broker sent an
+	// confirmed is the latest time at which certainly no other replica led the partition. Either this broker sent an
 	// inquiry at this time, and all successors (see LeaderView) have confirmed that this broker leads. Or there were no
 	// successors at this time (replica.Leader.AloneAt). The field is nil if neither has happened yet.
 	confirmed atomic.Pointer[time.Time]
@@ -36,7 +36,7 @@ type Partition struct {
 	deleted atomic.Bool // the topic or this replica was deleted, and the log is to be deleted too
 
 	mu      sync.Mutex
-	log     *storage.Log   // log of the present replica actor; nil after a call of disown()
+	log     *storage.Log   // log of the present replica actor; nil after a call of disown
 	run     uint64         // number of the present replica actor
 	opening bool           // the log is being opened, perhaps for a replica actor that has ended since
 	end     *system.Ending // informs callers that the present replica actor has ended; nil if there is no replica actor
@@ -77,7 +77,7 @@ func (p *Partition) Show(view *LeaderView) {
 	p.wake(view.HighWatermark, view.LastStable)
 }
 
-// wake() wakes the fetches that can read more records.
+// wake wakes the fetches that can read more records.
 func (p *Partition) wake(highWatermark, lastStable wire.Offset) {
 	p.parking.Passed(highWatermark)
 	p.stable.Passed(lastStable)
@@ -95,7 +95,7 @@ func (p *Partition) Leading() *LeaderView {
 // Replica returns the replica actor in any role, or nil while there is none.
 func (p *Partition) Replica() *actor.PID { return p.actor.Load() }
 
-// leader() returns the replica actor while it leads, or nil.
+// leader returns the replica actor while it leads, or nil.
 func (p *Partition) leader() *actor.PID { return p.admission.address() }
 
 // AwaitHighWatermark wakes w once the high watermark is above an offset, or once the replica changes its role.
@@ -103,7 +103,7 @@ func (p *Partition) AwaitHighWatermark(w *wire.Waiter, above wire.Offset) {
 	p.parking.Enter(w.Spot(p), above)
 }
 
-// confirm() stores a time at which no other replica led, if this time is the latest so far.
+// confirm stores a time at which no other replica led, if this time is the latest so far.
 func (p *Partition) confirm(at *time.Time) {
 	for {
 		before := p.confirmed.Load()
@@ -121,7 +121,7 @@ func (p *Partition) confirmedAt() time.Time {
 	return time.Time{}
 }
 
-// begin() prepares the partition for a new replica actor, whose log is being opened. The parameter "run" is the number of this actor.
+// begin prepares the partition for a new replica actor, whose log is being opened. The parameter "run" is the number of this actor.
 func (p *Partition) begin(run uint64) {
 	end := system.NewEnding()
 	p.mu.Lock()
@@ -129,7 +129,7 @@ func (p *Partition) begin(run uint64) {
 	p.mu.Unlock()
 }
 
-// adopt() stores the log that was opened for a replica actor, or nil if the log could not be opened. It returns false if
+// adopt stores the log that was opened for a replica actor, or nil if the log could not be opened. It returns false if
 // that actor has ended already. Then the caller still owns the log, and has to close it.
 func (p *Partition) adopt(run uint64, log *storage.Log) bool {
 	p.mu.Lock()
@@ -142,7 +142,7 @@ func (p *Partition) adopt(run uint64, log *storage.Log) bool {
 	return true
 }
 
-// disown() removes the state of a replica actor that has ended. It returns the actor's log, or nil if the actor had none.
+// disown removes the state of a replica actor that has ended. It returns the actor's log, or nil if the actor had none.
 // The second result is true while the log is still being opened. The goroutine that opens the log then has to close it.
 func (p *Partition) disown() (log *storage.Log, opening bool) {
 	p.mu.Lock()
@@ -157,7 +157,7 @@ func (p *Partition) disown() (log *storage.Log, opening bool) {
 	return log, p.opening
 }
 
-// withdraw() removes the views of the replica, and wakes all waiting fetches, so that they notice the change.
+// withdraw removes the views of the replica, and wakes all waiting fetches, so that they notice the change.
 func (p *Partition) withdraw() {
 	p.view.Store(nil)
 	p.followed.Store(nil)
@@ -170,7 +170,7 @@ func (p *Partition) wakeAll() {
 	p.stable.All()
 }
 
-// ending() returns the Ending of the present replica actor, or nil if there is no replica actor.
+// ending returns the Ending of the present replica actor, or nil if there is no replica actor.
 func (p *Partition) ending() *system.Ending {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -196,7 +196,7 @@ func (r *routes) mapOf(topic wire.TopicID) *atomic.Pointer[map[wire.TopicID][]*P
 	return &r.maps[topic[0]^topic[len(topic)-1]]
 }
 
-// find() returns a partition, or nil if it is not on this broker.
+// find returns a partition, or nil if it is not on this broker.
 func (r *routes) find(topic wire.TopicID, number int32) *Partition {
 	topics := r.mapOf(topic).Load()
 	if topics == nil {
@@ -209,7 +209,7 @@ func (r *routes) find(topic wire.TopicID, number int32) *Partition {
 	return parts[number]
 }
 
-// size() returns the number of partitions of a topic, or 0 if this broker has no replica of them.
+// size returns the number of partitions of a topic, or 0 if this broker has no replica of them.
 func (r *routes) size(topic wire.TopicID) int {
 	topics := r.mapOf(topic).Load()
 	if topics == nil {
@@ -218,7 +218,7 @@ func (r *routes) size(topic wire.TopicID) int {
 	return len((*topics)[topic])
 }
 
-// set() replaces the partitions of a topic. The entry of a partition without a replica here is nil. An empty list
+// set replaces the partitions of a topic. The entry of a partition without a replica here is nil. An empty list
 // removes the topic.
 func (r *routes) set(topic wire.TopicID, parts []*Partition) {
 	old := r.mapOf(topic).Load()
@@ -236,7 +236,7 @@ func (r *routes) set(topic wire.TopicID, parts []*Partition) {
 	r.mapOf(topic).Store(&next)
 }
 
-// each() calls f for every partition on this broker until f returns false.
+// each calls f for every partition on this broker until f returns false.
 func (r *routes) each(f func(*Partition) bool) {
 	for parts := range r.topics {
 		for _, p := range parts {
@@ -247,7 +247,7 @@ func (r *routes) each(f func(*Partition) bool) {
 	}
 }
 
-// topics() yields the partitions of each topic. The entry of a partition without a replica on this broker is nil.
+// topics yields the partitions of each topic. The entry of a partition without a replica on this broker is nil.
 func (r *routes) topics(yield func([]*Partition) bool) {
 	for i := range r.maps {
 		topics := r.maps[i].Load()

@@ -41,11 +41,11 @@ type PartitionsConfig struct {
 	// BytesInFlight bounds the bytes of batches that wait for an answer, for each partition.
 	BytesInFlight int64
 	// AddPartitions asks the coordinator of a transactional id to add partitions to a transaction, or to verify that
-	// the transaction includes them. AddPartitions never blocks. It calls answered() once, on any goroutine. If
+	// the transaction includes them. AddPartitions never blocks. It calls answered once, on any goroutine. If
 	// AddPartitions is nil, every such request fails with COORDINATOR_NOT_AVAILABLE.
 	AddPartitions func(q *wire.AddPartitions, answered func(*wire.AddedPartitions, error))
 	// AskShareState sends a request to the coordinator of a share group's state, which may run on any broker. AskShareState never blocks.
-	// It calls answered() once, on any goroutine. If AskShareState is nil, every such request fails with COORDINATOR_NOT_AVAILABLE.
+	// It calls answered once, on any goroutine. If AskShareState is nil, every such request fails with COORDINATOR_NOT_AVAILABLE.
 	AskShareState func(q wire.ShareStateRequest, answered func(*wire.ShareState))
 	// CreateTopic creates a dead letter topic, and waits until the metadata image of this broker has it. If CreateTopic is nil, no topic is created.
 	CreateTopic func(context.Context, wire.NewTopic) error
@@ -117,7 +117,7 @@ func (ps *Partitions) Append(part *Partition, p *wire.Produce, epoch wire.Leader
 	ps.send(part, p, coordinated{epoch: epoch})
 }
 
-// elsewhere() returns the error for a partition without a replica on this broker, and the leader if it is known.
+// elsewhere returns the error for a partition without a replica on this broker, and the leader if it is known.
 func (ps *Partitions) elsewhere(topic wire.TopicID, partition int32) (wire.LeaderHint, error) {
 	state, ok := ps.Sys.Image.Load().Partition(topic, partition)
 	if !ok {

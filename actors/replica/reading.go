@@ -29,7 +29,7 @@ type FollowerView struct {
 	Gone          wire.Offset // records below this offset are gone from the leader's log too
 }
 
-// leading() returns the view of a partition that this broker leads. It checks the leader epoch that the client has sent.
+// leading returns the view of a partition that this broker leads. It checks the leader epoch that the client has sent.
 func (ps *Partitions) leading(topic wire.TopicID, partition int32, believed wire.LeaderEpoch) (*LeaderView, wire.LeaderHint, error) {
 	part := ps.Find(topic, partition)
 	if part == nil {
@@ -39,7 +39,7 @@ func (ps *Partitions) leading(topic wire.TopicID, partition int32, believed wire
 	return ps.leadingView(part, believed)
 }
 
-// leadingView does the same as the method leading(), for a partition that the caller has found already.
+// leadingView does the same as the method leading, for a partition that the caller has found already.
 func (ps *Partitions) leadingView(part *Partition, believed wire.LeaderEpoch) (*LeaderView, wire.LeaderHint, error) {
 	view := part.view.Load()
 	if view == nil {
@@ -66,7 +66,7 @@ func checkEpoch(believed, known wire.LeaderEpoch) error {
 	return nil
 }
 
-// fencing() returns the leader hint for a client with a wrong leader epoch. If the client's epoch is too old, the hint names
+// fencing returns the leader hint for a client with a wrong leader epoch. If the client's epoch is too old, the hint names
 // this broker, which leads in the newer epoch.
 func (ps *Partitions) fencing(err error, epoch wire.LeaderEpoch) wire.LeaderHint {
 	if err == wire.FencedLeaderEpoch { //nolint:errorlint // checkEpoch returns the code itself, without wrapping it
@@ -136,7 +136,7 @@ func readableEnd(isolation wire.IsolationLevel, highWatermark, lastStable wire.O
 	return highWatermark
 }
 
-// read() reads the records for f. For a read_committed client, it also lists the aborted transactions to which some of these records
+// read reads the records for f. For a read_committed client, it also lists the aborted transactions to which some of these records
 // belong.
 func read(fetched *wire.Fetched, log *storage.Log, f *wire.Fetch) {
 	upTo := readableEnd(f.Isolation, fetched.HighWatermark, fetched.LastStableOffset)
@@ -184,9 +184,9 @@ func failedFetch(err error, leader wire.LeaderHint) wire.Fetched {
 	}
 }
 
-// preferred() returns an in-sync follower in the client's rack. It returns nil if the client should fetch from the
+// preferred returns an in-sync follower in the client's rack. It returns nil if the client should fetch from the
 // leader: the leader is in that rack too, or no follower is. The parameter "lacking" has the followers whose logs start
-// above the leader's log start: preferred() never returns one of them. All other in-sync replicas have every record
+// above the leader's log start: preferred never returns one of them. All other in-sync replicas have every record
 // from the leader's log start to the high watermark.
 //
 // Kafka: if several followers are in the rack, the leader chooses the one with the largest log end offset. The log ends
@@ -258,7 +258,7 @@ func (ps *Partitions) fetchFollowed(f *wire.Fetch, view *FollowerView) wire.Fetc
 	return fetched
 }
 
-// agrees() returns whether the client's last record may be in this log.
+// agrees returns whether the client's last record may be in this log.
 func agrees(log *storage.Log, f *wire.Fetch) bool {
 	end := log.EpochEndForConsumer(f.LastFetchedEpoch)
 	return end.LeaderEpoch == f.LastFetchedEpoch && end.EndOffset >= f.FetchOffset

@@ -16,8 +16,8 @@ import (
 )
 
 // replicaActor owns one partition's log for as long as the actor runs. It first opens the log, and waits until it
-// learns the leader. Then it leads or follows until it is stopped. Only onBecomeLeader() makes it a leader, and only
-// follow() makes it a follower. The actor ignores messages of an older leader epoch.
+// learns the leader. Then it leads or follows until it is stopped. Only onBecomeLeader makes it a leader, and only
+// follow makes it a follower. The actor ignores messages of an older leader epoch.
 //
 //	opening ──logOpened──> waiting ──becomeLeader──> leading
 //	                          │                       │  ^   a higher epoch, from the image or another leader
@@ -108,7 +108,7 @@ func (r *replicaActor) opening(ctx actor.Context) {
 	}
 }
 
-// waiting() handles the messages that give the replica a role. A replica that leads or follows handles them in the same way.
+// waiting handles the messages that give the replica a role. A replica that leads or follows handles them in the same way.
 func (r *replicaActor) waiting(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *becomeLeader:
@@ -235,7 +235,7 @@ func (r *replicaActor) clearLoss(isr []wire.BrokerID) {
 	})
 }
 
-// hint() returns the leader, as far as this replica knows.
+// hint returns the leader, as far as this replica knows.
 func (r *replicaActor) hint() wire.LeaderHint {
 	if r.follower == nil || r.follower.Leader() == wire.NoBroker {
 		return wire.NoHint
@@ -243,7 +243,7 @@ func (r *replicaActor) hint() wire.LeaderHint {
 	return wire.LeaderHint{Broker: r.follower.Leader(), LeaderEpoch: r.epoch}
 }
 
-// leave() ends the present role. Waiting producers get an error, with the next leader if it is known.
+// leave ends the present role. Waiting producers get an error, with the next leader if it is known.
 func (r *replicaActor) leave(next wire.LeaderHint) {
 	if r.leader != nil {
 		r.streams.end()
@@ -291,7 +291,7 @@ func (r *replicaActor) onExpireProducers(msg *expireProducers) {
 	r.expireShares()
 }
 
-// refused() returns the reply to a producer whose batch was not appended.
+// refused returns the reply to a producer whose batch was not appended.
 func refused(why error, leader wire.LeaderHint) wire.ProduceReply {
 	return wire.ProduceReply{Err: why, BaseOffset: wire.NoOffset, LogStartOffset: wire.NoOffset, Leader: leader}
 }

@@ -40,7 +40,7 @@ func shareConfigOf(image *metadata.Local, group wire.GroupID) shareConfig {
 	return c
 }
 
-// set() applies a setting, which was validated when it was stored.
+// set applies a setting, which was validated when it was stored.
 func (c *shareConfig) set(key, value string) {
 	number := func() int { n, _ := strconv.Atoi(value); return n }
 	switch key {

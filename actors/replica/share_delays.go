@@ -21,7 +21,7 @@ type shareDelays struct {
 // maxShareDelay is the longest delay. If a header names a later time, the record is delayed by maxShareDelay.
 const maxShareDelay = 30 * 24 * time.Hour
 
-// find() adds the delayed records to the list read.delayed. It may wait for the disk. If a batch cannot be read, find() adds no
+// find adds the delayed records to the list read.delayed. It may wait for the disk. If a batch cannot be read, find adds no
 // delayed records for it: the member gets the batch, and finds the error.
 func (d *shareDelays) find(read *shareRead) {
 	if d.header == "" || read.err != nil {
@@ -54,7 +54,7 @@ func (d *shareDelays) findIn(read *shareRead, batch []byte) {
 	}
 }
 
-// due() returns the time in the header of a record. It returns false if the group can get the record now. A header that is not a number
+// due returns the time in the header of a record. It returns false if the group can get the record now. A header that is not a number
 // delays nothing.
 func (d *shareDelays) due(headers []record.RecordHeader) (until time.Time, delayed bool) {
 	for i := range headers {

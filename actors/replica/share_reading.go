@@ -35,7 +35,7 @@ const (
 	headersBytes = 4 << 10
 )
 
-// read() finds the batches, beginning at the offset read.from. It may wait for the disk.
+// read finds the batches, beginning at the offset read.from. It may wait for the disk.
 func (read *shareRead) read(log *storage.Log, isolation wire.IsolationLevel) {
 	var aborted []wire.AbortedTransaction
 	most := min(read.fetch.MaxBytes, shareReadBytes)
@@ -60,7 +60,7 @@ func (read *shareRead) read(log *storage.Log, isolation wire.IsolationLevel) {
 	share.SkipAborted(read.batches, sources, aborted)
 }
 
-// scan() reads the headers of the batches until it has found as many records as the member wants. It removes all later
+// scan reads the headers of the batches until it has found as many records as the member wants. It removes all later
 // batches, and an incomplete last batch, from read.records.
 func (read *shareRead) scan() ([]share.Source, error) {
 	var (
@@ -142,7 +142,7 @@ func (read *shareRead) withBatch(i int, memory *wire.Budget, use func(batch []by
 	}
 }
 
-// cut() returns read.records without the batches before the first acquired record and after the last one. The caller owns the result, and
+// cut returns read.records without the batches before the first acquired record and after the last one. The caller owns the result, and
 // must not use read.records any more.
 func (read *shareRead) cut(acquired []wire.AcquiredRecords) wire.Records {
 	first, last := acquired[0].First, acquired[len(acquired)-1].Last

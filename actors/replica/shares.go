@@ -133,7 +133,7 @@ func (r *replicaActor) refuseShares(message any) bool {
 	return true
 }
 
-// has() returns whether a window is still in use. If not, a message for this window has come too late.
+// has returns whether a window is still in use. If not, a message for this window has come too late.
 func (r *replicaActor) has(w *shareWindow) bool { return r.shares[w.key.Group] == w }
 
 func (r *replicaActor) onShareFetch(f *shareFetch) {

@@ -17,7 +17,7 @@ import (
 // buffer of the produce request. A follower that is behind gets pieces of the log. Other goroutines read these pieces,
 // so that a slow disk delays only this follower.
 
-// The type streams keeps track of what a leader has sent to its followers. replica.Leader decides what to send.
+// streams keeps track of what a leader has sent to its followers. replica.Leader decides what to send.
 type streams struct {
 	all       []*stream    // in the order of the replicas, without the leader itself
 	tick      system.Alarm // sends a leaderTick
@@ -25,7 +25,7 @@ type streams struct {
 	announced bool // an announceTick is scheduled
 }
 
-// The type stream keeps track of what the leader has sent to one follower.
+// stream keeps track of what the leader has sent to one follower.
 type stream struct {
 	broker   wire.BrokerID
 	pid      *actor.PID
@@ -58,7 +58,7 @@ const (
 	readAgainAfter = time.Second
 )
 
-// follow() takes over the followers from msg, and returns the new streams. A new incarnation of a broker gets a new
+// follow takes over the followers from msg, and returns the new streams. A new incarnation of a broker gets a new
 // stream.
 func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 	before := s.all
@@ -103,7 +103,7 @@ func (s *streams) of(b wire.BrokerID) *stream {
 	return nil
 }
 
-// end() stops all streams, at the end of an epoch.
+// end stops all streams, at the end of an epoch.
 func (s *streams) end() {
 	s.tick.Stop()
 	if s.announce != nil {
@@ -112,7 +112,7 @@ func (s *streams) end() {
 	*s = streams{}
 }
 
-// restart() clears the list of unacknowledged batches. Either these batches are lost, or a later acknowledgement of the
+// restart clears the list of unacknowledged batches. Either these batches are lost, or a later acknowledgement of the
 // follower includes them.
 func (s *stream) restart() {
 	s.inFlight, s.sent, s.full = 0, nil, false
@@ -264,7 +264,7 @@ func (r *replicaActor) onLinkRoom(msg *system.LinkRoom) {
 	}
 }
 
-// arm() sets the timers: one for the next call of replica.Leader.Tick, and one for sending the high watermark to followers
+// arm sets the timers: one for the next call of replica.Leader.Tick, and one for sending the high watermark to followers
 // that need no batches.
 func (s *streams) arm(r *replicaActor, announce bool) {
 	s.tick.Set(r.leader.NextTick())

@@ -24,14 +24,14 @@ func (t *Throttle) Set(rate int64) {
 	}
 }
 
-// wait() returns how long to wait before more bytes may be sent.
+// wait returns how long to wait before more bytes may be sent.
 func (t *Throttle) wait(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return max(0, t.free.Sub(now))
 }
 
-// spend() delays the next bytes, because n bytes were sent.
+// spend delays the next bytes, because n bytes were sent.
 func (t *Throttle) spend(n int, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -39,14 +39,14 @@ type topicConfig struct {
 	reassignments *Throttle
 	spawn         func(r replicaConfig, name string) (*actor.PID, error)
 	background    func(func()) // runs blocking work outside of all actors
-	// newEpoch asks the controller for a leader epoch above the given one. Another goroutine then calls done(). The new
+	// newEpoch asks the controller for a leader epoch above the given one. Another goroutine then calls done. The new
 	// epoch arrives with a new metadata image.
 	newEpoch func(partition int32, after wire.LeaderEpoch, done func(error))
 	metrics  *Metrics
 	logger   *slog.Logger
 }
 
-// The type slot is one partition of the topic on this broker.
+// slot is one partition of the topic on this broker.
 type slot struct {
 	assignment   assignment
 	run          uint64           // number of the last replica actor of this slot
@@ -63,7 +63,7 @@ type slot struct {
 	next         *assignment      // assignment that gives the partition back to this broker; applied after the old log is deleted
 }
 
-// The type assignment is the state of one partition in the image, with all that its replica on this broker needs to know.
+// assignment is the state of one partition in the image, with all that its replica on this broker needs to know.
 type assignment struct {
 	partition  *Partition
 	dir        *storage.Dir
@@ -258,8 +258,8 @@ func (t *topicActor) onEpochAsked(ctx actor.Context, msg *epochAsked) {
 }
 
 // openLog opens the log on the directory's pool of goroutines. It also recovers the producers' state there, so that the replica actor
-// never reads a whole log. Then it calls opened(). If the replica actor has ended meanwhile, openLog closes the log again, and calls
-// closed() instead. The topic actor spawns the next replica actor only after that, so no log is open twice.
+// never reads a whole log. Then it calls opened. If the replica actor has ended meanwhile, openLog closes the log again, and calls
+// closed instead. The topic actor spawns the next replica actor only after that, so no log is open twice.
 func openLog(a assignment, run uint64, now int64, hooks logHooks, logger *slog.Logger, opened func(*logOpened), closed func(*logClosed)) {
 	cfg := a.log
 	cfg.Synced, cfg.Producers, cfg.Truncated, cfg.Damaged = hooks.synced, hooks.producers, hooks.truncated, hooks.damaged

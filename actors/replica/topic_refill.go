@@ -24,14 +24,14 @@ func (t *topicActor) onConditionChanged(ctx actor.Context, msg *conditionChanged
 	}
 }
 
-// examine() reports the condition of a replica's log to the broker actor, if the metadata image has another condition.
+// examine reports the condition of a replica's log to the broker actor, if the metadata image has another condition.
 func (t *topicActor) examine(ctx actor.Context, s *slot) {
 	if log := s.assignment.partition.Log(); log != nil && s.assignment.conditionOf(log) != s.assignment.condition {
 		t.onConditionChanged(ctx, &conditionChanged{s.assignment.partition.TP.Partition, s.run})
 	}
 }
 
-// refills() returns whether a replica may delete the damaged end of its log, and get these records again from the
+// refills returns whether a replica may delete the damaged end of its log, and get these records again from the
 // leader. Another replica must lead, and this replica must be in neither the ISR nor the ELR. In addition, this replica
 // must not have followed in the present leader epoch yet. Otherwise the present leader may believe that this replica
 // has these records, and may add the replica to the ISR.

@@ -26,7 +26,7 @@ import (
 // flight. So the leader still accepts other batches while a coordinator does not answer.
 const guardedShare = 4
 
-// partitionsAdded is the coordinator's answer to the request that ask() has sent.
+// partitionsAdded is the coordinator's answer to the request that ask has sent.
 type partitionsAdded struct {
 	guard    uint64 // number of the guard that waits for the answer
 	question *wire.AddPartitions
@@ -41,7 +41,7 @@ type askAgainTick struct {
 }
 
 // WriteMarker ends a producer's transaction in a partition that this broker leads. It calls done(nil) once the marker is
-// committed. WriteMarker never blocks. It may call done() on any goroutine, also before it returns.
+// committed. WriteMarker never blocks. It may call done on any goroutine, also before it returns.
 func (ps *Partitions) WriteMarker(topic wire.TopicID, partition int32, m *wire.TransactionMarker, done func(error)) {
 	part := ps.Find(topic, partition)
 	if part == nil {
@@ -66,7 +66,7 @@ func (ps *Partitions) AppendMarker(part *Partition, m *wire.TransactionMarker, e
 // Enlist makes sure that a producer's transaction includes a partition. A group coordinator calls Enlist before it appends a
 // transactional batch with Append. Enlist calls done(nil) if the group coordinator may append the batch. Append refuses the batch
 // with INVALID_TXN_STATE or INVALID_PRODUCER_EPOCH if the transaction has ended in between. Enlist never blocks. It may call
-// done() on any goroutine, also before it returns.
+// done on any goroutine, also before it returns.
 func (ps *Partitions) Enlist(part *Partition, c *wire.TransactionalCommit, done func(error)) {
 	ps.send(part, &wire.Produce{
 		Topic: part.TP.Topic, Partition: part.TP.Partition, Acks: wire.AcksAll,
@@ -74,7 +74,7 @@ func (ps *Partitions) Enlist(part *Partition, c *wire.TransactionalCommit, done 
 	}, coordinated{epoch: wire.NoEpoch, urgent: true, enlists: &c.Identity})
 }
 
-// send() passes a message of a coordinator to the replica actor.
+// send passes a message of a coordinator to the replica actor.
 func (ps *Partitions) send(part *Partition, p *wire.Produce, from coordinated) {
 	from.trusted = true
 	if m, pid := part.admission.admitNow(p, from); m != nil {
@@ -88,7 +88,7 @@ type doneFunc func(error)
 // ProduceDone implements wire.ProduceDone.
 func (f doneFunc) ProduceDone(_ int, reply wire.ProduceReply) { f(reply.Err) }
 
-// guard() returns true if a transactional batch has to wait until the coordinator has confirmed that the transaction
+// guard returns true if a transactional batch has to wait until the coordinator has confirmed that the transaction
 // includes the partition.
 func (r *replicaActor) guard(m *produceMsg, b replica.Batch) (held bool, err error) {
 	if planted.PartitionNotAdded {
@@ -114,7 +114,7 @@ func (r *replicaActor) guard(m *produceMsg, b replica.Batch) (held bool, err err
 	return admission.Held, err
 }
 
-// ask() asks the coordinator to confirm that a transaction includes the partition. In TransactionV2 the coordinator adds
+// ask asks the coordinator to confirm that a transaction includes the partition. In TransactionV2 the coordinator adds
 // the partition to the transaction first, because clients of this version do not add partitions themselves.
 func (r *replicaActor) ask(guard uint64, question *wire.AddPartitions) {
 	self, send := r.self, r.sys.Send
@@ -157,7 +157,7 @@ func (r *replicaActor) onAskAgainTick(msg *askAgainTick) {
 	}
 }
 
-// release() handles the batches that no longer wait for a coordinator.
+// release handles the batches that no longer wait for a coordinator.
 func (r *replicaActor) release(released replica.Released[*produceMsg]) {
 	for _, m := range released.Batches {
 		if released.Err != nil {
@@ -218,7 +218,7 @@ func (r *replicaActor) takeProducers(producers *replica.Producers) {
 	r.updateStable(r.log.CheckpointedHighWatermark())
 }
 
-// account() updates the state of the producers after a batch was appended. Leaders and followers call it. It also limits
+// account updates the state of the producers after a batch was appended. Leaders and followers call it. It also limits
 // compaction as soon as a transaction begins, before the high watermark can pass the first record of the transaction.
 // The result is the marker in a control batch, or nil.
 func (r *replicaActor) account(head *record.Header, batch []byte, now int64) (ended *replica.Marker) {

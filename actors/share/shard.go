@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type shard has the states that are stored in one partition of __share_group_state. A state is the progress of one share group
+// shard has the states that are stored in one partition of __share_group_state. A state is the progress of one share group
 // in one partition of a topic. The shard passes each event to a share.Coordinator, which has the rules. Then the shard carries out
 // the effects that the share.Coordinator returns.
 type shard struct {
@@ -27,7 +27,7 @@ type shard struct {
 // maxImageDelay is the longest time until a new shard has the metadata image that the previous shard had.
 const maxImageDelay = 10 * time.Second
 
-// The type ask is a request to the coordinator of a state.
+// ask is a request to the coordinator of a state.
 type ask struct {
 	request wire.ShareStateRequest
 	reply   chan *wire.ShareState // of capacity 1
@@ -52,7 +52,7 @@ func (s *shard) Receive(ctx actor.Context) {
 	}
 }
 
-// The type fold builds the states of a shard from its records.
+// fold builds the states of a shard from its records.
 type fold struct {
 	coordinator.Replayed
 
@@ -95,7 +95,7 @@ func (s *shard) Stopping() {
 	}
 }
 
-// perform() appends the records of an event. The answer waits until these records and all earlier ones are committed.
+// perform appends the records of an event. The answer waits until these records and all earlier ones are committed.
 func (s *shard) perform(ctx actor.Context, e share.StateEffects, reply chan<- *wire.ShareState) {
 	if e.Begins {
 		s.begun = s.runtime.EndOffset()
@@ -111,7 +111,7 @@ func (s *shard) perform(ctx actor.Context, e share.StateEffects, reply chan<- *w
 	s.runtime.After(ctx, s.batch, done)
 }
 
-// The type release is a coordinator.Effect: the shard calls Release once certain records are committed.
+// release is a coordinator.Effect: the shard calls Release once certain records are committed.
 type release struct {
 	shard  *shard
 	answer *wire.ShareState

@@ -73,7 +73,7 @@ func (s *Shares) FindCoordinator(ctx context.Context, key wire.ShareKey) (wire.B
 	return s.shards.Coordinator(ctx, key.StatePartition)
 }
 
-// Send sends a request to the coordinator of a state, which may be on any broker. Send returns at once, and calls answered() later on another
+// Send sends a request to the coordinator of a state, which may be on any broker. Send returns at once, and calls answered later on another
 // goroutine. While the coordinator moves to another broker or loads its partition, Send repeats the request, until CallTimeout has passed.
 func (s *Shares) Send(q wire.ShareStateRequest, answered func(*wire.ShareState)) {
 	s.Sys.Go(func() { answered(s.AskAnywhere(s.Sys.Lost(), q)) })

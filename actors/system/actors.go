@@ -35,7 +35,7 @@ type actorTable struct {
 	count    atomic.Int64             // all failures so far
 }
 
-// The type failures describes the failures of all actors with the same name.
+// failures describes the failures of all actors with the same name.
 type failures struct {
 	restarts int
 	last     string

@@ -12,7 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// The type busy is an actor that works on its first text message until a channel is closed.
+// busy is an actor that works on its first text message until a channel is closed.
 type busy struct{ free <-chan struct{} }
 
 func (b *busy) Receive(ctx actor.Context) {

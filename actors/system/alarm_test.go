@@ -10,7 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// The type clock is an actor that gets a start time in each message, and records how long ago that was.
+// clock is an actor that gets a start time in each message, and records how long ago that was.
 type clock struct{ rang []time.Duration }
 
 func (c *clock) Receive(ctx actor.Context) {

@@ -2,7 +2,7 @@ package system
 
 import "github.com/asynkron/protoactor-go/actor"
 
-// The type dispatcher runs an actor on a new goroutine when messages arrive in its empty mailbox, as the runtime does by
+// dispatcher runs an actor on a new goroutine when messages arrive in its empty mailbox, as the runtime does by
 // default. But it first makes the stack of the goroutine large enough for most messages. Otherwise the stack would grow in
 // several steps while the actor handles the message, and each step copies all frames. Without this dispatcher, the copying
 // took almost half of the CPU time of an idle broker.

@@ -57,7 +57,7 @@ func (s *System) Peer(id wire.BrokerID) (Peer, bool) {
 	return Peer{Broker: id, Incarnation: r.Incarnation}, ok
 }
 
-// The type forwarded is a request that has no answer yet.
+// forwarded is a request that has no answer yet.
 type forwarded struct {
 	to       Peer
 	bytes    int
@@ -99,7 +99,7 @@ func (f *Forwards) Start() error {
 
 // Ask sends a request to another broker, and takes ownership of buffer. The parameter "wait" is the timeout of the
 // request. A request with record batches waits in Ask while too many bytes of batches have no answer (maxForwardedBytes). Other
-// requests are sent at once. done() is called exactly once, perhaps before Ask returns.
+// requests are sent at once. done is called exactly once, perhaps before Ask returns.
 func (f *Forwards) Ask(to Peer, kind wire.Kind, body wire.Message, batches []byte, buffer *wire.Buffer,
 	wait time.Duration, done func(*wire.Forwarded, error),
 ) {
@@ -194,7 +194,7 @@ func ReadAnswer(a *wire.Forwarded, want wire.Kind, m wire.Message) error {
 	return wire.Errorf(wire.UnknownServerError, "broker %d answered a %s with a %s", a.Sender, want, a.Answer)
 }
 
-// settle() completes a request, unless it has been completed already.
+// settle completes a request, unless it has been completed already.
 func (f *Forwards) settle(id uint64, answer *wire.Forwarded, err error) {
 	f.mu.Lock()
 	p := f.pending[id]
@@ -210,7 +210,7 @@ func (f *Forwards) settle(id uint64, answer *wire.Forwarded, err error) {
 	p.done(answer, err)
 }
 
-// remove() deletes a request from the table. The caller holds the mutex.
+// remove deletes a request from the table. The caller holds the mutex.
 func (f *Forwards) remove(id uint64, p *forwarded) {
 	delete(f.pending, id)
 	if f.bytes[p.to] -= p.bytes; f.bytes[p.to] == 0 {
@@ -219,7 +219,7 @@ func (f *Forwards) remove(id uint64, p *forwarded) {
 	f.room.Broadcast()
 }
 
-// fail() completes some requests with the error err: each request p for which matches(p) is true.
+// fail completes some requests with the error err: each request p for which matches(p) is true.
 func (f *Forwards) fail(matches func(*forwarded) bool, err error) {
 	var failed []*forwarded
 	f.mu.Lock()
@@ -235,7 +235,7 @@ func (f *Forwards) fail(matches func(*forwarded) bool, err error) {
 	}
 }
 
-// lost() fails all requests to a broker whose link went down. It is unknown whether that broker has carried them out.
+// lost fails all requests to a broker whose link went down. It is unknown whether that broker has carried them out.
 func (f *Forwards) lost(to Peer) {
 	f.fail(func(p *forwarded) bool { return p.to == to },
 		wire.Errorf(wire.RequestTimedOut, "the link to broker %d was lost before the broker answered: the request may have been carried out", to.Broker))

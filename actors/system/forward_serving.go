@@ -27,7 +27,7 @@ type Handler func(ctx context.Context, r Request)
 // Handle registers the handler for a kind of request.
 func (f *Forwards) Handle(kind wire.Kind, h Handler) { f.handlers[kind] = h }
 
-// HandleEach registers a handler for all kinds of requests for which accepts() returns true. The handler calls answer(),
+// HandleEach registers a handler for all kinds of requests for which accepts returns true. The handler calls answer,
 // and sends the result to the broker that has forwarded the request.
 func (f *Forwards) HandleEach(accepts func(wire.Kind) bool, answer func(context.Context, Request) (wire.Message, error)) {
 	for kind := range wire.Kind(math.MaxUint8) {
@@ -80,10 +80,10 @@ func (a forwardActor) Receive(ctx actor.Context) {
 // lanes.
 const maxServing = 1024
 
-// The type lane is a queue of requests whose order matters, from one incarnation of a broker.
+// lane is a queue of requests whose order matters, from one incarnation of a broker.
 type lane struct{ queue []Request }
 
-// serve() starts to handle a request of another broker, and returns at once.
+// serve starts to handle a request of another broker, and returns at once.
 func (f *Forwards) serve(from *actor.PID, m *wire.Forward) {
 	if from == nil {
 		m.Buffer.Release()
@@ -119,7 +119,7 @@ func (f *Forwards) serve(from *actor.PID, m *wire.Forward) {
 	}
 }
 
-// walk() handles the requests of a lane one after the other, until the lane is empty.
+// walk handles the requests of a lane one after the other, until the lane is empty.
 func (f *Forwards) walk(of Peer, l *lane) {
 	for {
 		f.mu.Lock()
@@ -135,7 +135,7 @@ func (f *Forwards) walk(of Peer, l *lane) {
 	}
 }
 
-// call() handles a request whose order does not matter. It may block.
+// call handles a request whose order does not matter. It may block.
 func (f *Forwards) call(r Request) {
 	body := bytes.Clone(r.Body)
 	r.Buffer.Release()
@@ -159,7 +159,7 @@ func (r Request) Answer(m wire.Message, err error) {
 	r.answer(r.Request, m)
 }
 
-// answer() sends an answer without records. If the link does not accept the answer, the asking broker gets an error
+// answer sends an answer without records. If the link does not accept the answer, the asking broker gets an error
 // instead. If that error is lost too, the request fails at the time limit of the asking broker. The error must not say
 // that the request was refused, since this broker may have carried it out.
 func (r Request) answer(kind wire.Kind, m wire.Message) {

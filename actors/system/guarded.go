@@ -8,7 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// The type guarded wraps an actor. If the actor panics during its stop, the wrapper ends the actor. The runtime would not end such an
+// guarded wraps an actor. If the actor panics during its stop, the wrapper ends the actor. The runtime would not end such an
 // actor: its children would keep running. The wrapper also reports the stacks of panics, and lets fault injection kill
 // the actor, by the message KillActor.
 type guarded struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// The type watcher is an actor that watches another actor. It closes watcher.ended when the watched actor has ended.
+// watcher is an actor that watches another actor. It closes watcher.ended when the watched actor has ended.
 type watcher struct {
 	watched *actor.PID
 	ended   chan struct{}
@@ -24,7 +24,7 @@ func (w *watcher) Receive(ctx actor.Context) {
 	}
 }
 
-// The type panicky panics when it handles a message for which panicsAt returns true. It has a child.
+// panicky panics when it handles a message for which panicsAt returns true. It has a child.
 type panicky struct{ panicsAt func(message any) bool }
 
 func (p *panicky) Receive(ctx actor.Context) {

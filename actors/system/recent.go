@@ -27,7 +27,7 @@ type Recent[T any] struct {
 // readersGone is how long a Recent continues to update its value after the last call of Get.
 const readersGone = 5 * time.Minute
 
-// NewRecent returns a Recent that gets its value from collect(). The Recent ends when the broker stops.
+// NewRecent returns a Recent that gets its value from collect. The Recent ends when the broker stops.
 func NewRecent[T any](sys *System, collect func(context.Context) T) *Recent[T] {
 	r := &Recent[T]{sys: sys, collect: collect}
 	sys.Go(func() { sys.Every(wire.SampleTime, r.update) })
@@ -59,7 +59,7 @@ func (r *Recent[T]) update() {
 	}
 }
 
-// wanted() reports whether the value must be updated. If Get was not called for the time readersGone, wanted() removes
+// wanted reports whether the value must be updated. If Get was not called for the time readersGone, wanted removes
 // the value.
 func (r *Recent[T]) wanted() bool {
 	r.mu.Lock()

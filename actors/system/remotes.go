@@ -53,7 +53,7 @@ type Remotes struct {
 	watches   map[string]map[watch]struct{}
 }
 
-// The type watch is a pair of actor ids: a local actor watches a remote one.
+// watch is a pair of actor ids: a local actor watches a remote one.
 type watch struct{ watcher, watched string }
 
 func newRemotes(runtime *actor.ActorSystem, links Links, metrics *Metrics) *Remotes {
@@ -65,7 +65,7 @@ func newRemotes(runtime *actor.ActorSystem, links Links, metrics *Metrics) *Remo
 	return r
 }
 
-// resolve() implements actor.AddressResolver.
+// resolve implements actor.AddressResolver.
 func (r *Remotes) resolve(pid *actor.PID) (actor.Process, bool) {
 	p := r.process(pid.Address)
 	return p, p != nil
@@ -86,7 +86,7 @@ func (r *Remotes) process(address string) *remoteProcess {
 	return p
 }
 
-// forget() removes the state of one incarnation of a broker. It informs the local actors that watch actors of that
+// forget removes the state of one incarnation of a broker. It informs the local actors that watch actors of that
 // broker.
 func (r *Remotes) forget(address string) {
 	r.mu.Lock()
@@ -143,7 +143,7 @@ func (r *Remotes) Deliver(from peer.Identity, e wire.Envelope) {
 	}
 }
 
-// unwatch() removes a watch, and returns whether it existed.
+// unwatch removes a watch, and returns whether it existed.
 func (r *Remotes) unwatch(address string, w watch) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -2,7 +2,7 @@ package system
 
 import "sync"
 
-// The type workers counts the goroutines that Shutdown waits for. Timers and clients can start such a goroutine while Shutdown waits.
+// workers counts the goroutines that Shutdown waits for. Timers and clients can start such a goroutine while Shutdown waits.
 // A sync.WaitGroup does not allow that, and may panic.
 type workers struct {
 	mu      sync.Mutex

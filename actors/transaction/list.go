@@ -12,11 +12,11 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type look is a message to a shard, the actor with the transactional ids of one partition. The shard calls the function
+// look is a message to a shard, the actor with the transactional ids of one partition. The shard calls the function
 // in the message. In this way, another goroutine gets data from the shard's state.
 type look struct{ read func(*txn.Coordinator) }
 
-// read() calls f in the actor of a shard, and returns the result. f must return quickly.
+// read calls f in the actor of a shard, and returns the result. f must return quickly.
 func read[T any](ctx context.Context, sys *system.System, of *coordinator.Shard, f func(*txn.Coordinator) T) (result T, err error) {
 	if err := of.Ready(); err != nil {
 		return result, err

@@ -8,7 +8,7 @@ import (
 )
 
 // sendMarkers makes the leader of some partitions write markers into them. The leader can be another broker or this one.
-// sendMarkers never blocks. It calls done() once, on any goroutine.
+// sendMarkers never blocks. It calls done once, on any goroutine.
 func (t *Transactions) sendMarkers(to wire.BrokerID, q *wire.WriteMarkers, done func(*wire.WrittenMarkers, error)) {
 	t.sendLate(to, q)
 	if to == t.Sys.Self {
@@ -24,7 +24,7 @@ func (t *Transactions) sendMarkers(to wire.BrokerID, q *wire.WriteMarkers, done 
 	t.Sys.Forwards.AskNow(peer, wire.KindWriteMarkers, q, reply, func(err error) { done(reply, err) })
 }
 
-// writeHere writes markers into partitions that this broker leads. It calls done() once, when all markers have an outcome.
+// writeHere writes markers into partitions that this broker leads. It calls done once, when all markers have an outcome.
 func (t *Transactions) writeHere(q *wire.WriteMarkers, done func(*wire.WrittenMarkers)) {
 	reply := &wire.WrittenMarkers{Markers: make([]wire.WrittenMarker, len(q.Markers))}
 	var pending atomic.Int64

@@ -42,7 +42,7 @@ func (m *Metrics) shards() *coordinator.Metrics {
 	return m.ofShards
 }
 
-// count() updates the counters with the effects of one event.
+// count updates the counters with the effects of one event.
 func (m *Metrics) count(e *txn.Effects) {
 	if m == nil {
 		return

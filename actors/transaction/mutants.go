@@ -45,7 +45,7 @@ func (t *Transactions) sendLate(to wire.BrokerID, q *wire.WriteMarkers) {
 	})
 }
 
-// mutate() turns on a bug whose code is in package txn. The simulation of the rules (cluster/sim/transactions) must find
+// mutate turns on a bug whose code is in package txn. The simulation of the rules (cluster/sim/transactions) must find
 // the same bug.
 func mutate(rules *txn.Coordinator) {
 	switch {

@@ -81,7 +81,7 @@ func (t *Transactions) describeAll(ctx context.Context, ids []wire.ListedTransac
 	return described
 }
 
-// The type place is a partition to which a producer writes.
+// place is a partition to which a producer writes.
 type place struct {
 	producer  wire.ProducerID
 	topic     string
@@ -98,7 +98,7 @@ type openAt struct {
 
 func (o *openAt) place() place { return place{o.producer.Producer, o.Topic, o.Partition} }
 
-// hanging() returns the transactions that are open in a partition, but that no coordinator will end.
+// hanging returns the transactions that are open in a partition, but that no coordinator will end.
 //
 // A coordinator adds a partition to a transaction before the leader appends the first record. So if the coordinator does not have
 // the partition, the transaction has ended meanwhile, or it hangs. To find out, this method asks the leader a second time: only a

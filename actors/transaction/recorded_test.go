@@ -33,7 +33,7 @@ func failingCoordinator(now time.Time) (s *shard, reason any) {
 	view := &recording.View{Topics: []wire.Topic{topic}, Partitions: []recording.Partition{{Topic: topic.ID, State: wire.Partition{Leader: 2}}}}
 	s = &shard{rules: recordRules(txn.New(txn.DefaultConfig(), 3), now)}
 	emitted, producer := uint64(0), wire.ProducerIdentity{}
-	// commit() reports the records of an event as committed, and remembers the producer that a reply names.
+	// commit reports the records of an event as committed, and remembers the producer that a reply names.
 	commit := func(e txn.Effects) txn.Effects {
 		for _, a := range e.Answers {
 			if reply, ok := a.Reply.(*wire.TransactionProducer); ok {

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type shard has the transactional ids whose records are in one partition of the transactions topic. It passes each event to a
+// shard has the transactional ids whose records are in one partition of the transactions topic. It passes each event to a
 // txn.Coordinator, which has the rules. Then the shard carries out the returned txn.Effects.
 type shard struct {
 	transactions *Transactions
@@ -27,36 +27,36 @@ type shard struct {
 	deadline system.Alarm // sends a tick
 }
 
-// The type ask is a request to the coordinator of a transactional id.
+// ask is a request to the coordinator of a transactional id.
 type ask struct {
 	request wire.TransactionRequest
 	call    txn.Call
 	reply   chan wire.TransactionReply // of capacity 1
 }
 
-// The type cancel reports that a client no longer waits for the answer to its request.
+// cancel reports that a client no longer waits for the answer to its request.
 type cancel struct {
 	id   wire.TransactionalID
 	call txn.Call
 }
 
-// The type written is the outcome of the markers that were sent to one broker in one message.
+// written is the outcome of the markers that were sent to one broker in one message.
 type written struct {
 	number uint64 // number of that message
 	reply  *wire.WrittenMarkers
 	err    error
 }
 
-// The type allocated is a producer id that the txn.Coordinator has requested.
+// allocated is a producer id that the txn.Coordinator has requested.
 type allocated struct {
 	id  wire.ProducerID
 	err error
 }
 
-// The type configured reports that the configuration of transactions has changed.
+// configured reports that the configuration of transactions has changed.
 type configured struct{}
 
-// The type tick makes the shard check the deadlines of its transactions.
+// tick makes the shard check the deadlines of its transactions.
 type tick struct{}
 
 func newShard(t *Transactions, r *coordinator.Runtime) *shard {
@@ -99,7 +99,7 @@ func (s *shard) Fold() coordinator.Fold {
 	return &fold{shard: s, rules: rules}
 }
 
-// The type fold builds the state of a shard from its records.
+// fold builds the state of a shard from its records.
 type fold struct {
 	coordinator.Replayed
 
@@ -142,7 +142,7 @@ func (s *shard) Committed(ctx actor.Context) {
 // ends.
 func (s *shard) Stopping() { s.deadline.Stop() }
 
-// perform() carries out the effects that a method of txn.Coordinator has returned. It first sends the answers that need not
+// perform carries out the effects that a method of txn.Coordinator has returned. It first sends the answers that need not
 // wait for records. Then it appends the records, sends markers, requests producer ids, and sets the timer of the next tick.
 func (s *shard) perform(ctx actor.Context, e txn.Effects) {
 	held := s.reply(e.Answers)
@@ -176,7 +176,7 @@ func (s *shard) perform(ctx actor.Context, e txn.Effects) {
 	s.deadline.Set(e.Deadline)
 }
 
-// reply() sends answers to their clients. It returns the answers that have to wait until records are committed.
+// reply sends answers to their clients. It returns the answers that have to wait until records are committed.
 func (s *shard) reply(answers []txn.Answer) (held []heldAnswer) {
 	for _, a := range answers {
 		asked := s.calls[a.Call]
@@ -195,7 +195,7 @@ func (s *shard) reply(answers []txn.Answer) (held []heldAnswer) {
 	return held
 }
 
-// The type release is a coordinator.Effect: the shard calls Release once certain records are committed. Release sends the
+// release is a coordinator.Effect: the shard calls Release once certain records are committed. Release sends the
 // answers that had to wait for these records.
 type release struct {
 	shard   *shard

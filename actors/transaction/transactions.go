@@ -36,7 +36,7 @@ type Config struct {
 	// FindGroup returns the coordinator of a group. If the offsets topic does not exist, FindGroup creates it.
 	FindGroup func(context.Context, wire.GroupID) (wire.BrokerID, error)
 	// WriteMarker and WriteGroupMarker end a transaction in a partition that this broker leads. WriteGroupMarker is for
-	// partitions of the offsets topic, and WriteMarker for all others. They never block. They call done() once, on any
+	// partitions of the offsets topic, and WriteMarker for all others. They never block. They call done once, on any
 	// goroutine.
 	WriteMarker      func(topic wire.TopicID, partition int32, m *wire.TransactionMarker, done func(error))
 	WriteGroupMarker func(partition int32, m *wire.TransactionMarker, done func(error))
@@ -138,7 +138,7 @@ func (t *Transactions) askShard(ctx context.Context, of *coordinator.Shard, q wi
 }
 
 // AddPartitions asks the coordinator, on whichever broker it is, to add or verify partitions. It never blocks. It calls
-// answered() once, on another goroutine.
+// answered once, on another goroutine.
 func (t *Transactions) AddPartitions(q *wire.AddPartitions, answered func(*wire.AddedPartitions, error)) {
 	t.Sys.Go(func() {
 		reply, err := t.AskAnywhere(context.Background(), q)

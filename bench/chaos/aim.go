@@ -17,7 +17,7 @@ type Aim struct {
 	Name string
 	Help string // one line for users
 
-	// take() reserves the victim of a fault. It may wait for a certain moment first.
+	// take reserves the victim of a fault. It may wait for a certain moment first.
 	take func(ctx context.Context, s *strike) (broker int, err error)
 }
 
@@ -57,7 +57,7 @@ func aimNamed(name string) *Aim {
 // momentWithin limits how long an aim waits for its moment, such as a rebalance. If the moment does not come in this time, the fault hits anyway.
 const momentWithin = 5 * time.Second
 
-// await() waits until the condition holds. It returns false if that takes too long.
+// await waits until the condition holds. It returns false if that takes too long.
 func await(ctx context.Context, holds func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, momentWithin)
 	defer cancel()
@@ -100,7 +100,7 @@ func takeWithSmallISR(ctx context.Context, s *strike) (int, error) {
 	return leader, nil
 }
 
-// The variable "rebalancing" has the states that groups of both protocols have during a rebalance.
+// rebalancing has the states that groups of both protocols have during a rebalance.
 var rebalancing = []string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}
 
 func takeDuringRebalance(ctx context.Context, s *strike) (int, error) {

@@ -95,7 +95,7 @@ func newKills(faults []*Fault, chosen func(*Fault) bool) (k Kills) {
 	return k
 }
 
-// disturbed() reports whether, at the given time, some replicas were not in sync because of an earlier kill.
+// disturbed reports whether, at the given time, some replicas were not in sync because of an earlier kill.
 func disturbed(faults []*Fault, at time.Duration) bool {
 	i, found := slices.BinarySearchFunc(faults, at, func(f *Fault, at time.Duration) int { return int(f.Begun - at) })
 	if found {
@@ -140,7 +140,7 @@ func WriteBenchmarks(w io.Writer, all []Benchmark) error {
 
 func share(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) }
 
-// span() returns the median and the largest value.
+// span returns the median and the largest value.
 func span(q measure.Quantiles) string {
 	if q.N == 0 {
 		return "-"

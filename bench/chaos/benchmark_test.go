@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 )
 
-// killed() returns a run of 60 seconds with two kills. After the kill of the broker at 20 s, one of two partitions acknowledges
+// killed returns a run of 60 seconds with two kills. After the kill of the broker at 20 s, one of two partitions acknowledges
 // nothing for three seconds, and the cluster is healthy after five seconds. The kill of the actor at 40 s has no effect on clients.
 func killed() *Result {
 	gaps := func(gap time.Duration) map[string]time.Duration { return map[string]time.Duration{"a": gap} }

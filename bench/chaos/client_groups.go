@@ -143,7 +143,7 @@ func (n *nativeMember) commit(ctx context.Context, offsets map[int32]int64) (acc
 	return accepted, nil
 }
 
-// close() leaves the group, even if the caller asks for a crash: Troupe's own client has no way to end without leaving.
+// close leaves the group, even if the caller asks for a crash: Troupe's own client has no way to end without leaving.
 func (n *nativeMember) close(bool) {
 	_ = n.group.Close() // an error does not matter, because the session of the member will expire
 	_ = n.client.Close()

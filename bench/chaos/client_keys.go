@@ -10,7 +10,7 @@ import (
 
 // keyProducer writes records with keys. The client library chooses the partition of each key.
 type keyProducer interface {
-	// produce() does not wait for the acknowledgement. It calls done() once, on any goroutine.
+	// produce does not wait for the acknowledgement. It calls done once, on any goroutine.
 	produce(key string, value []byte, done func(partition int32, offset int64, err error))
 	Flush(ctx context.Context) error
 	Close()

@@ -23,7 +23,7 @@ type refusedError struct {
 // Error implements error.
 func (e *refusedError) Error() string { return fmt.Sprintf("%d %s", e.status, e.text) }
 
-// ask() sends a request with the chaos token to the admin port of a broker. It stores the decoded JSON of the
+// ask sends a request with the chaos token to the admin port of a broker. It stores the decoded JSON of the
 // reply in *answer, unless answer is nil.
 func (n *nemesis) ask(ctx context.Context, broker int, path string, question, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)

@@ -9,13 +9,13 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type disturbance is what a fault switches on in one broker.
+// disturbance is what a fault switches on in one broker.
 type disturbance struct {
 	disk  inject.Disk
 	links []inject.Link
 }
 
-// The type disturbances has the active faults of each broker. An inject.Order tells a broker which faults are active, and
+// disturbances has the active faults of each broker. An inject.Order tells a broker which faults are active, and
 // replaces the previous Order. So if several faults hit a broker at the same time, each Order contains all of them.
 type disturbances struct {
 	mu sync.Mutex
@@ -25,7 +25,7 @@ type disturbances struct {
 // effectDisturbed is the effect of a fault if the broker reports that the fault has disturbed its disk or its connections.
 const effectDisturbed = "disturbed"
 
-// disturb() switches faults on for a while. It sets strike.Seen if a broker reports that the faults have disturbed its disk or its connections.
+// disturb switches faults on for a while. It sets strike.Seen if a broker reports that the faults have disturbed its disk or its connections.
 func (s *strike) disturb(ctx context.Context, faults map[int]disturbance, lasts time.Duration) error {
 	for broker, f := range faults {
 		s.order(ctx, broker, &f, lasts)
@@ -43,7 +43,7 @@ func (s *strike) disturb(ctx context.Context, faults map[int]disturbance, lasts 
 	return err
 }
 
-// order() changes the faults of a broker, and returns how many operations the previous faults have disturbed. If another
+// order changes the faults of a broker, and returns how many operations the previous faults have disturbed. If another
 // fault has killed or stopped the broker, the broker does not answer, and the returned counts are 0.
 func (s *strike) order(ctx context.Context, broker int, f *disturbance, lasts time.Duration) (counts inject.Counts) {
 	s.disturbances.mu.Lock()

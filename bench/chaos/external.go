@@ -34,7 +34,7 @@ const (
 // commandError says that the command of an External failed. It ends the run without a verdict.
 type commandError struct{ error }
 
-// The type external is a Target whose faults are injected by a command.
+// external is a Target whose faults are injected by a command.
 type external struct {
 	command string
 	cluster *testbed.Cluster

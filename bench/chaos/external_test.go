@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// script() writes a shell script that logs its arguments, and then runs the given lines.
+// script writes a shell script that logs its arguments, and then runs the given lines.
 func script(t *testing.T, lines string) (command, log string) {
 	t.Helper()
 	dir := t.TempDir()

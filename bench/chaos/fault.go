@@ -30,13 +30,13 @@ type Kind struct {
 	loses  bool // whether a broker loses data that the other replicas must still have
 	silent bool // whether the broker may not notice that it has lost data
 	single bool // whether all other brokers must keep running, because only they remember what the broker has lost
-	// lacks() returns why a run cannot have this fault, or "" if it can. The field is nil if every run can have the fault.
+	// lacks returns why a run cannot have this fault, or "" if it can. The field is nil if every run can have the fault.
 	lacks func(cfg *Config) string
-	// inject() injects the fault and ends it. When inject() returns, every process runs again.
+	// inject injects the fault and ends it. When inject returns, every process runs again.
 	inject func(ctx context.Context, s *strike) error
 }
 
-// The type hits says how many brokers a fault needs for itself.
+// hits says how many brokers a fault needs for itself.
 type hits int
 
 const (
@@ -212,5 +212,5 @@ func (f *Fault) Gap() (longest time.Duration) {
 	return longest
 }
 
-// describe() adds to the text that the timeline shows.
+// describe adds to the text that the timeline shows.
 func (f *Fault) describe(format string, args ...any) { f.Text += fmt.Sprintf(format, args...) }

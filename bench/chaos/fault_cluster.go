@@ -21,7 +21,7 @@ import (
 // changeWithin limits the time of a change by an operator.
 const changeWithin = 60 * time.Second
 
-// until() repeats a step until the step returns true or changeWithin has passed.
+// until repeats a step until the step returns true or changeWithin has passed.
 func until(ctx context.Context, what string, step func(ctx context.Context) (done bool, err error)) error {
 	ctx, cancel := testbed.Within(ctx, changeWithin)
 	defer cancel()
@@ -64,7 +64,7 @@ func moveReplicas(ctx context.Context, s *strike) error {
 	return nil
 }
 
-// reassign() moves a partition to other brokers, and waits until they are in sync.
+// reassign moves a partition to other brokers, and waits until they are in sync.
 func (s *strike) reassign(ctx context.Context, c *client.Client, partition int32, replicas []int32) error {
 	change := client.Reassignment{Topic: s.topic, Partition: partition}
 	for _, id := range replicas {
@@ -198,7 +198,7 @@ func (s *strike) checkChurn(ctx context.Context) error {
 	return nil
 }
 
-// upgrade() restarts the next broker that still runs the old version. After the restart, the broker runs the new version.
+// upgrade restarts the next broker that still runs the old version. After the restart, the broker runs the new version.
 func upgrade(ctx context.Context, s *strike) error {
 	for i, m := range s.cluster.Members {
 		if !m.HasOwnBinary() {

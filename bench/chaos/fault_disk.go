@@ -146,8 +146,8 @@ func tearTail(ctx context.Context, s *strike) error {
 	})
 }
 
-// damageFile kills a broker, damages a random segment file of a test topic, and restarts the broker. The function change() causes
-// the damage. It gets the file, and the number of bytes that limit() returns for this file.
+// damageFile kills a broker, damages a random segment file of a test topic, and restarts the broker. The function change causes
+// the damage. It gets the file, and the number of bytes that limit returns for this file.
 //
 // Then damageFile reads the partition from this broker, so that the broker finds the damage at once. Without this read, the
 // broker's scrubber might need an hour to find the damage.
@@ -184,7 +184,7 @@ func (s *strike) damageFile(ctx context.Context, what string, limit extent, chan
 	return err
 }
 
-// pickSegment returns a random segment in a broker's directory, for which limit() returns a size above 0. It also returns this
+// pickSegment returns a random segment in a broker's directory, for which limit returns a size above 0. It also returns this
 // size, or 0 if there is no such segment.
 func (s *strike) pickSegment(data string, limit extent) (path string, size int64, err error) {
 	files, err := segmentFiles(data)
@@ -247,7 +247,7 @@ func endOf(batches []byte) (end int64) {
 	return end
 }
 
-// damage() kills a broker, changes its files, and starts it again.
+// damage kills a broker, changes its files, and starts it again.
 func (s *strike) damage(ctx context.Context, what string, change func(*testbed.Member) error) error {
 	broker, err := s.victim(ctx)
 	if err != nil {

@@ -18,7 +18,7 @@ func terminate(ctx context.Context, s *strike) error {
 	return s.restart(ctx, ActTerm, s.between(200*time.Millisecond, 700*time.Millisecond))
 }
 
-// restart() ends a broker, and starts it again after a while.
+// restart ends a broker, and starts it again after a while.
 func (s *strike) restart(ctx context.Context, end Action, after time.Duration) error {
 	broker, err := s.victim(ctx)
 	if err != nil {
@@ -35,7 +35,7 @@ func (s *strike) restart(ctx context.Context, end Action, after time.Duration) e
 	return s.act(ctx, broker, ActStart)
 }
 
-// pause() suspends a broker for a while. Half of the pauses are longer than the session timeout of a broker, so that other
+// pause suspends a broker for a while. Half of the pauses are longer than the session timeout of a broker, so that other
 // brokers become leaders. When the paused broker continues, it does not know yet that it was replaced.
 func pause(ctx context.Context, s *strike) error {
 	lasts := s.between(500*time.Millisecond, 1500*time.Millisecond)

@@ -79,7 +79,7 @@ func FindLibraries(names []string) ([]Library, error) {
 
 // Producer writes with a client library.
 type Producer interface {
-	// Produce does not wait for the acknowledgement. It calls done() once, on any goroutine.
+	// Produce does not wait for the acknowledgement. It calls done once, on any goroutine.
 	Produce(partition int32, value []byte, done func(offset int64, err error))
 	// Flush waits until all records are answered, or ctx ends.
 	Flush(ctx context.Context) error
@@ -136,10 +136,10 @@ func (l *Load) start(library Library) error {
 	return nil
 }
 
-// now() returns the time since the start of the run.
+// now returns the time since the start of the run.
 func (l *Load) now() time.Duration { return time.Since(l.begun) }
 
-// offer() sends records to all partitions in turn.
+// offer sends records to all partitions in turn.
 func (l *Load) offer(p Producer, writers []*history.Writer) {
 	offerAt(l.writing, l.cfg.Rate, func(i int) {
 		w := writers[i%len(writers)]
@@ -157,8 +157,8 @@ func (l *Load) offer(p Producer, writers []*history.Writer) {
 // If a timer is late by more than suspendedAfter, this process was suspended.
 const suspendedAfter = time.Second
 
-// offerAt calls send() with 0, 1, 2, ... at fixed times until ctx ends. If send() blocks, offerAt makes the missed
-// calls as soon as send() returns. But if this process was suspended for a minute, all later calls are a minute later.
+// offerAt calls send with 0, 1, 2, ... at fixed times until ctx ends. If send blocks, offerAt makes the missed
+// calls as soon as send returns. But if this process was suspended for a minute, all later calls are a minute later.
 // Otherwise all missed records would be sent at once, and would overload the brokers.
 func offerAt(ctx context.Context, perSecond int, send func(i int)) {
 	interval := time.Second / time.Duration(perSecond)
@@ -241,7 +241,7 @@ func (l *Load) close() {
 	l.readers.Wait()
 }
 
-// The type tail reads all partitions with one library.
+// tail reads all partitions with one library.
 type tail struct {
 	begun  time.Time
 	reader Reader
@@ -260,7 +260,7 @@ func newTail(name string, cfg *LoadConfig, r Reader, begun time.Time, final bool
 	return t
 }
 
-// follow() reads until ctx ends. It retries after errors, which are frequent during faults. If a reader gets stuck, the readers that start
+// follow reads until ctx ends. It retries after errors, which are frequent during faults. If a reader gets stuck, the readers that start
 // after the run still get all records.
 func (t *tail) follow(ctx context.Context) {
 	defer t.reader.Close()

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type nemesis injects the faults of a plan. The faults of one round begin at almost the same time.
+// nemesis injects the faults of a plan. The faults of one round begin at almost the same time.
 type nemesis struct {
 	target   Target
 	cluster  *testbed.Cluster
@@ -21,13 +21,13 @@ type nemesis struct {
 	token    string   // secret in the HTTP requests that stop or crash actors
 	groups   []string // consumer groups of the workloads
 	killed   func()   // called after all brokers were killed at the same time
-	// The field "redundant" is true if the cluster must survive the loss of any one broker while all replicas are in sync.
+	// redundant is true if the cluster must survive the loss of any one broker while all replicas are in sync.
 	redundant bool
 	// awaitIntact waits until the cluster survives the loss of any one broker. Its error wraps errNotIntact.
 	awaitIntact func(ctx context.Context, limit time.Duration) error
-	// committing() reports whether a client waits for the answer to a commit of its transaction.
+	// committing reports whether a client waits for the answer to a commit of its transaction.
 	committing func() bool
-	// found() reports a violation in churnTopic, the topic that the fault "topic" deletes and creates again.
+	// found reports a violation in churnTopic, the topic that the fault "topic" deletes and creates again.
 	found func(format string, args ...any)
 
 	disturbances disturbances
@@ -39,7 +39,7 @@ type nemesis struct {
 	taken map[int]bool // brokers that a fault of this round has hit
 }
 
-// The type strike has the state of one fault during its injection.
+// strike has the state of one fault during its injection.
 type strike struct {
 	*nemesis
 	*Fault
@@ -54,7 +54,7 @@ type strike struct {
 // errNoVictim means that other faults of the round have hit all brokers that this fault could hit.
 var errNoVictim = errors.New("no broker is left for this fault")
 
-// begin() prepares the next round.
+// begin prepares the next round.
 func (n *nemesis) begin(round Round) {
 	n.combined = len(round.Strikes) > 1
 	n.mu.Lock()
@@ -62,7 +62,7 @@ func (n *nemesis) begin(round Round) {
 	n.taken = make(map[int]bool)
 }
 
-// strike() injects a fault and ends it.
+// strike injects a fault and ends it.
 func (n *nemesis) strike(ctx context.Context, planned Strike, f *Fault) error {
 	s := &strike{nemesis: n, Fault: f, random: rand.New(rand.NewPCG(planned.Seed, 0)), aim: aimNamed(planned.Aim)}
 	err := planned.Kind.inject(ctx, s)
@@ -70,7 +70,7 @@ func (n *nemesis) strike(ctx context.Context, planned Strike, f *Fault) error {
 	return errors.Join(append(s.failed, err)...)
 }
 
-// later() runs a task in the background. The fault does not end before the task has ended.
+// later runs a task in the background. The fault does not end before the task has ended.
 func (s *strike) later(task func() error) {
 	s.tasks.Go(func() {
 		if err := task(); err != nil {
@@ -81,7 +81,7 @@ func (s *strike) later(task func() error) {
 	})
 }
 
-// take() reserves a broker for a fault: the first free one of those given, or else a random one.
+// take reserves a broker for a fault: the first free one of those given, or else a random one.
 func (s *strike) take(preferred ...int) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,13 +95,13 @@ func (s *strike) take(preferred ...int) (int, error) {
 	return -1, errNoVictim
 }
 
-// victim() reserves the broker that the fault hits. If the fault has an Aim, the Aim chooses the broker, and may first
+// victim reserves the broker that the fault hits. If the fault has an Aim, the Aim chooses the broker, and may first
 // wait for a certain moment.
 func (s *strike) victim(ctx context.Context) (int, error) {
 	if s.aim != nil {
 		return s.aim.take(ctx, s)
 	}
-	// take() draws random numbers even if it returns the preferred broker. So the later random numbers do not depend on
+	// take draws random numbers even if it returns the preferred broker. So the later random numbers do not depend on
 	// the state of the cluster.
 	if s.random.IntN(2) == 0 {
 		return s.take(s.number(s.observer.Controller()))
@@ -109,17 +109,17 @@ func (s *strike) victim(ctx context.Context) (int, error) {
 	return s.take()
 }
 
-// number() converts a broker id to the number of the broker in this run. It returns -1 for an unknown id.
+// number converts a broker id to the number of the broker in this run. It returns -1 for an unknown id.
 func (n *nemesis) number(id int32) int {
 	return slices.IndexFunc(n.cluster.Members, func(m *testbed.Member) bool { return m.ID() == id })
 }
 
-// between() returns a random duration.
+// between returns a random duration.
 func (s *strike) between(least, most time.Duration) time.Duration {
 	return between(s.random, least, most)
 }
 
-// act() carries out an action on a broker.
+// act carries out an action on a broker.
 func (s *strike) act(ctx context.Context, broker int, action Action) error {
 	return s.target.Act(ctx, broker, action)
 }
@@ -145,7 +145,7 @@ func (s *strike) allDown(ctx context.Context) bool {
 	return true
 }
 
-// others() returns the numbers of all brokers except one, or of all brokers for -1.
+// others returns the numbers of all brokers except one, or of all brokers for -1.
 func (n *nemesis) others(broker int) (others []int) {
 	for i := range n.cluster.Members {
 		if i != broker {
@@ -163,7 +163,7 @@ func (n *nemesis) leader(partition int) int32 {
 	return leaders[partition]
 }
 
-// name() returns a text with the id and the roles of a broker.
+// name returns a text with the id and the roles of a broker.
 func (n *nemesis) name(broker int) string {
 	id := n.cluster.Members[broker].ID()
 	led := len(n.observer.Led(id))
@@ -174,7 +174,7 @@ func (n *nemesis) name(broker int) string {
 	return text
 }
 
-// busiest() returns the number of the broker that leads more partitions than any other one.
+// busiest returns the number of the broker that leads more partitions than any other one.
 func (n *nemesis) busiest() int {
 	led := make([]int, len(n.cluster.Members))
 	for _, leader := range n.observer.Leaders() {

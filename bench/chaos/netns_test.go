@@ -61,7 +61,7 @@ func (a *cuttableStage) must(err error) {
 	}
 }
 
-// host() returns the number of a broker's host.
+// host returns the number of a broker's host.
 func (a *cuttableStage) host(broker int32) int {
 	for i, m := range a.Cluster.Members {
 		if m.ID() == broker {
@@ -72,7 +72,7 @@ func (a *cuttableStage) host(broker int32) int {
 	return -1
 }
 
-// finish() restores all links, reads all records, and reports each violation as a test error.
+// finish restores all links, reads all records, and reports each violation as a test error.
 func (a *cuttableStage) finish() {
 	a.t.Helper()
 	a.must(a.network.Heal())
@@ -160,7 +160,7 @@ func TestLeaderWithoutLinksRefusesKafkaClients(t *testing.T) {
 	a.finish()
 }
 
-// latest() asks a broker for the latest offset of partition 0, and returns the error code of the answer.
+// latest asks a broker for the latest offset of partition 0, and returns the error code of the answer.
 func (a *cuttableStage) latest(client *kgo.Client, broker int32) error {
 	a.t.Helper()
 	q := kmsg.NewPtrListOffsetsRequest()

@@ -17,7 +17,7 @@ import (
 const (
 	observeEvery  = 100 * time.Millisecond
 	observeWithin = time.Second
-	// The constant fresh is the age up to which the answer of a broker counts as current.
+	// fresh is the age up to which the answer of a broker counts as current.
 	fresh = 2 * time.Second
 )
 
@@ -100,7 +100,7 @@ func (o *Observer) follow(ctx context.Context, member int) {
 	}
 }
 
-// update() compares the answer of a broker with the newest known state. Of two states of a partition, the one with the higher leader epoch
+// update compares the answer of a broker with the newest known state. Of two states of a partition, the one with the higher leader epoch
 // is newer. The ISR can change within a leader epoch, and other brokers may learn of it late, so only the leader's answers count for the
 // ISR.
 func (o *Observer) update(member int, view *testbed.View, at time.Time) {
@@ -219,7 +219,7 @@ func (o *Observer) AwaitWhole(ctx context.Context, limit time.Duration) error {
 	return nil
 }
 
-// missing() returns the reason why the method Whole returns false.
+// missing returns the reason why the method Whole returns false.
 func (o *Observer) missing() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -281,7 +281,7 @@ func (o *Observer) AwaitPreferred(ctx context.Context, addresses []string, limit
 			return fmt.Errorf("%s/%d is not led by its preferred replica after %s", o.topic, partition, limit)
 		}
 		asked, cancel := context.WithTimeout(ctx, observeWithin)
-		_, _ = kadm.NewClient(client).ElectLeaders(asked, kadm.ElectPreferredReplica, nil) // displaced() checks the result
+		_, _ = kadm.NewClient(client).ElectLeaders(asked, kadm.ElectPreferredReplica, nil) // displaced checks the result
 		cancel()
 		if err := testbed.Sleep(ctx, 2*observeEvery); err != nil {
 			return err
@@ -289,7 +289,7 @@ func (o *Observer) AwaitPreferred(ctx context.Context, addresses []string, limit
 	}
 }
 
-// displaced() returns a partition that is not led by its first replica, or -1.
+// displaced returns a partition that is not led by its first replica, or -1.
 func (o *Observer) displaced() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()

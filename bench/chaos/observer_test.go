@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type answer is the state of the cluster as one broker reports it, with a partition that broker 1 leads. If isr is nil, the broker
+// answer is the state of the cluster as one broker reports it, with a partition that broker 1 leads. If isr is nil, the broker
 // does not report the partition.
 type answer struct {
 	by, controller, epoch int32

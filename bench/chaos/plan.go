@@ -116,7 +116,7 @@ func (p *Plan) Drop(kind *Kind) bool {
 	return len(p.kinds) > 0
 }
 
-// deal() takes from Plan.deck the first kind that can be combined with the given faults. It returns nil if there is none.
+// deal takes from Plan.deck the first kind that can be combined with the given faults. It returns nil if there is none.
 func (p *Plan) deal(with []Strike) *Kind {
 	if len(p.deck) == 0 {
 		p.deck = slices.Clone(p.kinds)
@@ -133,7 +133,7 @@ func (p *Plan) deal(with []Strike) *Kind {
 	return kind
 }
 
-// combines() reports whether the cluster can survive both faults at the same time.
+// combines reports whether the cluster can survive both faults at the same time.
 func (k *Kind) combines(other *Kind) bool {
 	switch {
 	case k == other, k.loses && other.loses:
@@ -146,7 +146,7 @@ func (k *Kind) combines(other *Kind) bool {
 	return true
 }
 
-// between() returns a random duration.
+// between returns a random duration.
 func between(random *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(random.Int64N(int64(most-least)+1))
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// rounds() returns the first 50 rounds of a plan with all faults.
+// rounds returns the first 50 rounds of a plan with all faults.
 func rounds(seed uint64) (all []Round) {
 	plan := NewPlan(seed, Kinds(), AimNames)
 	for range 50 {

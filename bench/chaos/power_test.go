@@ -15,7 +15,7 @@ import (
 // patience is the longest wait of a test for an expected state. It is long, because the machine may be busy.
 const patience = 60 * time.Second
 
-// The type loaded is a cluster of three brokers in this process. A Kafka client and Troupe's own client write to the cluster
+// loaded is a cluster of three brokers in this process. A Kafka client and Troupe's own client write to the cluster
 // at a fixed rate.
 type loaded struct {
 	t     *testing.T
@@ -57,7 +57,7 @@ func (l *loaded) goesOn(since time.Duration) {
 	}
 }
 
-// check() stops the load, reads all records, and reports each violation as a test error.
+// check stops the load, reads all records, and reports each violation as a test error.
 func (l *loaded) check() {
 	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), patience)

@@ -120,7 +120,7 @@ func (r *Result) gaps() (all []KindGaps) {
 	return all
 }
 
-// violations() returns the field that has the number of violations of a kind. A test checks that each kind has a field.
+// violations returns the field that has the number of violations of a kind. A test checks that each kind has a field.
 func (r *Result) violations(kind history.Kind) *int64 {
 	switch kind {
 	case history.Lost:

@@ -109,7 +109,7 @@ const (
 	gapCounts = 250 * time.Millisecond
 )
 
-// The type run has the state of a chaos run.
+// run has the state of a chaos run.
 type run struct {
 	*Stage
 	cfg     *Config
@@ -169,7 +169,7 @@ func startRun(ctx context.Context, cfg Config) (*run, error) {
 	return r, nil
 }
 
-// kinds() returns the configured kinds of faults, in their configured order.
+// kinds returns the configured kinds of faults, in their configured order.
 func (r *run) kinds() (kinds []*Kind) {
 	all := Kinds()
 	for _, name := range r.cfg.Faults {
@@ -178,7 +178,7 @@ func (r *run) kinds() (kinds []*Kind) {
 	return kinds
 }
 
-// stage() returns the configuration of the cluster and its load.
+// stage returns the configuration of the cluster and its load.
 func (r *run) stage(ctx context.Context) (StageConfig, error) {
 	cfg := r.cfg
 	stage := StageConfig{
@@ -252,7 +252,7 @@ func writeToken(file string) (token string, err error) {
 
 func (r *run) event(format string, args ...any) { r.cfg.OnEvent(r.Now(), fmt.Sprintf(format, args...)) }
 
-// storm() injects one round of faults after the other, for the configured duration. If a broker does not restart, storm reports a
+// storm injects one round of faults after the other, for the configured duration. If a broker does not restart, storm reports a
 // violation and injects no more faults.
 func (r *run) storm(ctx context.Context) error {
 	storm, cancel := testbed.Within(ctx, r.cfg.Duration)
@@ -293,7 +293,7 @@ func (r *run) storm(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// conclude() finds the effects of faults, and writes the faults to the history file.
+// conclude finds the effects of faults, and writes the faults to the history file.
 func (r *run) conclude(faults []*Fault) {
 	for _, f := range faults {
 		r.judge(f)
@@ -302,7 +302,7 @@ func (r *run) conclude(faults []*Fault) {
 	}
 }
 
-// strike() injects the faults of a round, and returns those that were carried out.
+// strike injects the faults of a round, and returns those that were carried out.
 func (r *run) strike(ctx context.Context, round Round) ([]*Fault, error) {
 	r.nemesis.begin(round)
 	faults, errs := make([]*Fault, len(round.Strikes)), make([]error, len(round.Strikes))
@@ -396,7 +396,7 @@ func (r *run) awaitRecovery(ctx, storm context.Context, faults []*Fault, round R
 	return testbed.Sleep(ctx, round.Pause)
 }
 
-// judge() finds the effects of a fault, and stores them in f.
+// judge finds the effects of a fault, and stores them in f.
 func (r *run) judge(f *Fault) {
 	until := r.Now()
 	for _, change := range r.Observer.Changes(f.Begun, until) {

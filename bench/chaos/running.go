@@ -20,7 +20,7 @@ type Running struct {
 	Token string   // content of the file
 }
 
-// find() asks each broker for its identity.
+// find asks each broker for its identity.
 func (r *Running) find(ctx context.Context) (*testbed.Cluster, error) {
 	// So far, only the admin addresses of the brokers are known.
 	var unknown []testbed.Running
@@ -43,7 +43,7 @@ func (r *Running) find(ctx context.Context) (*testbed.Cluster, error) {
 	return testbed.NewRunning(found), nil
 }
 
-// The type untouchable is the Target for a cluster that this program has not started. It refuses every Action, because an
+// untouchable is the Target for a cluster that this program has not started. It refuses every Action, because an
 // Action would end, stop or start the process of a broker. Faults that a broker injects itself are still possible, such as a
 // slow disk.
 type untouchable struct{}

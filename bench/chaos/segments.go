@@ -36,7 +36,7 @@ func placeOf(segment string) (history.Place, error) {
 	return history.Place{Topic: name[:max(dash, 0)], Partition: int32(partition)}, err
 }
 
-// The type extent is a function that returns a number of bytes from the start of a segment file. A fault aims at these bytes.
+// extent is a function that returns a number of bytes from the start of a segment file. A fault aims at these bytes.
 type extent func(segment string) (int64, error)
 
 func fileSize(segment string) (int64, error) {

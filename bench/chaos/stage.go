@@ -144,7 +144,7 @@ func (s *Stage) killClients() {
 	}
 }
 
-// redundant() reports whether the cluster must survive the loss of any one broker when all replicas are in sync.
+// redundant reports whether the cluster must survive the loss of any one broker when all replicas are in sync.
 func (s *Stage) redundant() bool { return s.cfg.Existing == nil && len(s.Cluster.Members) >= 3 }
 
 // errNotIntact means that the loss of a broker could now interrupt the cluster, or destroy the last copy of a record.
@@ -220,7 +220,7 @@ func (s *Stage) Finish(ctx context.Context, progress func(format string, args ..
 	return s.check()
 }
 
-// check() completes the history file, and then checks the run. It uses no data except this file, so a later check of the file has the same result.
+// check completes the history file, and then checks the run. It uses no data except this file, so a later check of the file has the same result.
 func (s *Stage) check() error {
 	for _, f := range s.Found.Witnesses {
 		s.Recorder.Problem(s.Now(), f.Place, f.Text)

@@ -32,7 +32,7 @@ type Target interface {
 	Down(ctx context.Context, broker int) bool
 }
 
-// The type processes is a Target whose brokers are child processes.
+// processes is a Target whose brokers are child processes.
 type processes struct{ cluster *testbed.Cluster }
 
 // Act implements Target.

@@ -42,7 +42,7 @@ type Transfers struct {
 	Committed, Aborted, Died atomic.Int64 // numbers of transactions; Died counts those during which a worker or teller died
 }
 
-// The type lifetime is the time between two calls of killed(). Its context ends when all workers and tellers die.
+// lifetime is the time between two calls of killed. Its context ends when all workers and tellers die.
 type lifetime struct {
 	context.Context
 	die context.CancelFunc
@@ -126,7 +126,7 @@ func startTransfers(ctx context.Context, s *scene) (activity, error) {
 
 func (t *Transfers) topic() string { return accountsTopic }
 
-// killed() lets all workers and tellers die, as in a power cut of the whole data center. So no client repeats a commit that
+// killed lets all workers and tellers die, as in a power cut of the whole data center. So no client repeats a commit that
 // got no answer.
 func (t *Transfers) killed() {
 	dead := t.alive.Load()
@@ -134,7 +134,7 @@ func (t *Transfers) killed() {
 	dead.die()
 }
 
-// committing() reports whether a worker or teller is committing or aborting its transaction.
+// committing reports whether a worker or teller is committing or aborting its transaction.
 func (t *Transfers) committing() bool { return t.ending.Load() > 0 }
 
 func (t *Transfers) restart() {
@@ -142,7 +142,7 @@ func (t *Transfers) restart() {
 	t.alive.Store(&lifetime{alive, die})
 }
 
-// work() runs workers with one transactional id, one after the other. Each one dies after a while.
+// work runs workers with one transactional id, one after the other. Each one dies after a while.
 func (t *Transfers) work(id string, random *rand.Rand) {
 	for t.working.Err() == nil {
 		alive := t.alive.Load()
@@ -165,7 +165,7 @@ func (t *Transfers) work(id string, random *rand.Rand) {
 	}
 }
 
-// transfer() turns the orders of one poll into transfers, in one transaction. If the parameter "dies" is true, the worker dies with an open
+// transfer turns the orders of one poll into transfers, in one transaction. If the parameter "dies" is true, the worker dies with an open
 // transaction, or before it gets the answer to its commit.
 func (t *Transfers) transfer(alive context.Context, session *kgo.GroupTransactSession, random *rand.Rand, dies bool) error {
 	ctx, cancel := context.WithTimeout(t.working, time.Second)
@@ -243,7 +243,7 @@ func commitOffsets(ctx context.Context, client *kgo.Client, fetches kgo.Fetches)
 	return err
 }
 
-// tell() runs tellers with one transactional id, one after the other.
+// tell runs tellers with one transactional id, one after the other.
 func (t *Transfers) tell(id string, counter *history.Writer, random *rand.Rand) {
 	for t.working.Err() == nil {
 		alive := t.alive.Load()
@@ -305,7 +305,7 @@ func (t *Transfers) tellOnce(alive context.Context, client *kgo.Client, counter 
 
 var errAborted = errors.New("the transaction was aborted")
 
-// finish() waits until the workers have processed all orders, and then reads accountsTopic. From now on, no worker or
+// finish waits until the workers have processed all orders, and then reads accountsTopic. From now on, no worker or
 // teller dies, and no worker aborts on purpose. After a death or an abort, a new worker would join the group. The others
 // would have to rejoin the group and abort their transactions, so that the orders would take longer.
 func (t *Transfers) finish(ctx context.Context) error {
@@ -374,7 +374,7 @@ func (t *Transfers) close() {
 	t.reader.Wait()
 }
 
-// accounts() returns the configuration with which a client reads accountsTopic.
+// accounts returns the configuration with which a client reads accountsTopic.
 func (s *scene) accounts() *LoadConfig {
 	return &LoadConfig{Addresses: s.addresses, Topic: accountsTopic, Partitions: accountPartitions}
 }
@@ -399,7 +399,7 @@ func newAccountReader(name string, s *scene, final bool) (*accountReader, error)
 	return r, err
 }
 
-// poll() waits for entries. Errors are frequent during faults: the next poll continues.
+// poll waits for entries. Errors are frequent during faults: the next poll continues.
 func (r *accountReader) poll(ctx context.Context) {
 	fetches := r.client.PollFetches(ctx)
 	fetches.EachRecord(func(record *kgo.Record) {
@@ -416,7 +416,7 @@ func (r *accountReader) poll(ctx context.Context) {
 	}
 }
 
-// reached() returns whether the reader has read everything below the given ends.
+// reached returns whether the reader has read everything below the given ends.
 func (r *accountReader) reached(ends []int64) bool {
 	for partition, end := range ends {
 		if r.next[partition] < end {

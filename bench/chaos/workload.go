@@ -40,7 +40,7 @@ func WorkloadNames() []string {
 	return names
 }
 
-// The type scene has what workloads need.
+// scene has what workloads need.
 type scene struct {
 	addresses []string
 	main      *LoadConfig // load on the main topic
@@ -54,7 +54,7 @@ type scene struct {
 
 func (s *scene) now() time.Duration { return time.Since(s.begun) }
 
-// The type activity is a running workload.
+// activity is a running workload.
 type activity interface {
 	// topic returns the topic that the report names if the workload has a problem.
 	topic() string
@@ -104,7 +104,7 @@ func workloadFlags() []string {
 	return flags
 }
 
-// finishWorkloads ends all workloads in parallel, because each call of finish() mostly waits.
+// finishWorkloads ends all workloads in parallel, because each call of finish mostly waits.
 func (s *Stage) finishWorkloads(ctx context.Context) {
 	errs := make([]error, len(s.activities))
 	var finishing sync.WaitGroup

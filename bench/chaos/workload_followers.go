@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The type followers is a workload: during the run, a reader consumes the topic that the load (load.go) writes. The reader has the same
+// followers is a workload: during the run, a reader consumes the topic that the load (load.go) writes. The reader has the same
 // rack as one of the brokers, so the leaders let it read from followers in this rack. The reader must get the same records at the same
 // offsets as readers that read from leaders.
 type followers struct {

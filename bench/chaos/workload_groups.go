@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type groups is a workload: two consumer groups read the topic of the load, one for each group protocol. Their members join, leave
+// groups is a workload: two consumer groups read the topic of the load, one for each group protocol. Their members join, leave
 // and die. They commit what they have read, and the next owner of a partition must continue at the committed offset.
 type groups struct {
 	*scene
@@ -42,7 +42,7 @@ const (
 	memberSession  = 6 * time.Second
 )
 
-// memberLibrary is a client library that can join a group. join() returns the new member of the group. It makes the library call m.revoked
+// memberLibrary is a client library that can join a group. join returns the new member of the group. It makes the library call m.revoked
 // before the member gives partitions back, and m.lost after the member has lost partitions.
 type memberLibrary struct {
 	name string
@@ -51,11 +51,11 @@ type memberLibrary struct {
 
 // groupClient is a member of a group in a client library.
 type groupClient interface {
-	// poll() waits a moment for records, and passes them to the given function.
+	// poll waits a moment for records, and passes them to the given function.
 	poll(ctx context.Context, each func(partition int32, offset int64, value []byte)) error
-	// commit() returns the partitions whose offsets were accepted. An error means that the outcome is unknown.
+	// commit returns the partitions whose offsets were accepted. An error means that the outcome is unknown.
 	commit(ctx context.Context, offsets map[int32]int64) (accepted []int32, err error)
-	// close() leaves the group. If crash is true, the coordinator must find out itself that the member is gone.
+	// close leaves the group. If crash is true, the coordinator must find out itself that the member is gone.
 	close(crash bool)
 }
 
@@ -107,7 +107,7 @@ func (g *groups) runMembers(group string, slot int, library memberLibrary, rando
 	}
 }
 
-// The type member is a member of a group, with what it has read since it got its partitions.
+// member is a member of a group, with what it has read since it got its partitions.
 type member struct {
 	*groups
 	group, name string
@@ -117,13 +117,13 @@ type member struct {
 	read   map[int32]*position // by partition
 }
 
-// The type position is how far a member has read a partition.
+// position is how far a member has read a partition.
 type position struct {
 	reader          *history.Reader
 	next, committed int64
 }
 
-// live() reads and commits for a while. It returns an error if the outcome of a commit is unknown. Then the member must
+// live reads and commits for a while. It returns an error if the outcome of a commit is unknown. Then the member must
 // not commit again, because the earlier commit could still arrive and replace the later one.
 func (m *member) live(lifetime time.Duration) error {
 	last := m.now()
@@ -159,7 +159,7 @@ func (m *member) saw(partition int32, offset int64, value []byte) {
 	at.next = offset + 1
 }
 
-// commit() commits the positions in the given partitions, or in all if partitions is nil. The caller holds the lock.
+// commit commits the positions in the given partitions, or in all if partitions is nil. The caller holds the lock.
 func (m *member) commit(partitions []int32) error {
 	offsets := make(map[int32]int64)
 	for partition, at := range m.read {
@@ -182,7 +182,7 @@ func (m *member) commit(partitions []int32) error {
 	return err
 }
 
-// revoked() commits what the member has read, before it gives partitions back.
+// revoked commits what the member has read, before it gives partitions back.
 func (m *member) revoked(partitions []int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -195,7 +195,7 @@ func (m *member) revoked(partitions []int32) {
 	}
 }
 
-// lost() removes the positions in partitions that other members may already own.
+// lost removes the positions in partitions that other members may already own.
 func (m *member) lost(partitions []int32) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -204,7 +204,7 @@ func (m *member) lost(partitions []int32) {
 	}
 }
 
-// finish() waits until each group has committed the offsets of all records. Then it adds the committed offsets to the
+// finish waits until each group has committed the offsets of all records. Then it adds the committed offsets to the
 // history, as if new members had begun to read at these offsets. So the check of the history also covers the last commits.
 func (g *groups) finish(ctx context.Context) error {
 	g.calm.Store(true)
@@ -262,7 +262,7 @@ func awaitCommitted(ctx context.Context, cfg *LoadConfig, group string) error {
 	}
 }
 
-// uncommitted() returns the number of records between the committed offsets and the end offsets. A committed offset
+// uncommitted returns the number of records between the committed offsets and the end offsets. A committed offset
 // can be above the end offset, because the end offsets were listed earlier.
 func uncommitted(topic string, ends []int64, committed kadm.OffsetResponses) (left int64) {
 	for partition, end := range ends {

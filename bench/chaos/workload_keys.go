@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type keys is a workload: idempotent producers write records with keys, and the client libraries choose the partitions. The records
+// keys is a workload: idempotent producers write records with keys, and the client libraries choose the partitions. The records
 // of each key must stay in their order. If the topic is compacted, the last record of each key must survive, and no older one may come
 // back.
 type keys struct {

@@ -164,7 +164,7 @@ func TestUncommittedRecordsAreCountedForEachPartition(t *testing.T) {
 	}
 }
 
-// The type accepting is a member whose commits always succeed.
+// accepting is a member whose commits always succeed.
 type accepting struct{}
 
 func (accepting) poll(context.Context, func(int32, int64, []byte)) error { return nil }

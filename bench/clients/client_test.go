@@ -9,7 +9,7 @@ import (
 // codecs lists the codecs in the order of their numbers in a record batch.
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
-// The type record is a Kafka record in the requests and answers of a driver. A driver is a small program around a client library.
+// record is a Kafka record in the requests and answers of a driver. A driver is a small program around a client library.
 type record struct {
 	Partition int32    `json:"partition"`
 	Offset    int64    `json:"offset"`
@@ -26,7 +26,7 @@ type header struct {
 	Value *[]byte `json:"value"`
 }
 
-// The type request is a request to a client under test. A driver receives it as a line of JSON. doc.go explains the fields.
+// request is a request to a client under test. A driver receives it as a line of JSON. doc.go explains the fields.
 type request struct {
 	Op         string            `json:"op"`
 	Topic      string            `json:"topic"`
@@ -57,7 +57,7 @@ type request struct {
 	Offsets    []int64           `json:"offsets,omitempty"`
 }
 
-// The type login describes a connection with TLS. doc.go explains the fields.
+// login describes a connection with TLS. doc.go explains the fields.
 type login struct {
 	Address     string `json:"address"`
 	Authority   string `json:"authority"`
@@ -74,7 +74,7 @@ const (
 	modern  = "consumer"
 )
 
-// The type answer is the answer to a request. A driver sends it as a line of JSON.
+// answer is the answer to a request. A driver sends it as a line of JSON.
 type answer struct {
 	Error      string            `json:"error"`
 	Records    []record          `json:"records"`
@@ -83,12 +83,12 @@ type answer struct {
 	Output     string            `json:"output"`
 }
 
-// The type client is a client under test, with or without a driver.
+// client is a client under test, with or without a driver.
 type client interface {
 	do(ctx context.Context, r request) (answer, error)
 }
 
-// must() sends a request to a client, and fails the test if there is an error.
+// must sends a request to a client, and fails the test if there is an error.
 func must(t *testing.T, c client, r request) {
 	t.Helper()
 	if _, err := c.do(t.Context(), r); err != nil {
@@ -96,7 +96,7 @@ func must(t *testing.T, c client, r request) {
 	}
 }
 
-// The type ability is a feature that some clients lack.
+// ability is a feature that some clients lack.
 type ability string
 
 const (
@@ -120,19 +120,19 @@ const (
 	modernGroups   ability = "join a group of KIP-848"
 )
 
-// The type kind is a client library that may be installed.
+// kind is a client library that may be installed.
 type kind struct {
 	name   string
 	open   func(t *testing.T, bootstrap string) client // skips or fails the test if the client is not installed
 	cannot map[ability]string                          // missing abilities, with the reason
-	// openMember opens a member of a group. It is nil if the client that open() returns can be a member.
+	// openMember opens a member of a group. It is nil if the client that open returns can be a member.
 	openMember func(t *testing.T, bootstrap string) client
 	assignors  []string // assignors for classic groups; range comes first if the client has it
 }
 
 func (k kind) has(assignor string) bool { return slices.Contains(k.assignors, assignor) }
 
-// member() opens a client that can become a member of a group.
+// member opens a client that can become a member of a group.
 func (k kind) member(t *testing.T, bootstrap string) client {
 	t.Helper()
 	if k.openMember != nil {
@@ -211,7 +211,7 @@ var kinds = []kind{
 	},
 }
 
-// The type needs lists the abilities that a test requires.
+// needs lists the abilities that a test requires.
 type needs []ability
 
 // eachClient runs a test in parallel for each client with the required abilities.

@@ -131,7 +131,7 @@ func (c *connectCluster) create(w *kafkaconnect.Worker, connector string, config
 	}
 }
 
-// append() adds text and a line feed to the file that the source reads.
+// append adds text and a line feed to the file that the source reads.
 func (c *connectCluster) append(text string) {
 	c.t.Helper()
 	f, err := os.OpenFile(c.source, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -146,7 +146,7 @@ func (c *connectCluster) append(text string) {
 	}
 }
 
-// copied() returns the lines in the file of the sink, without duplicates: after a failure, a sink may write lines again.
+// copied returns the lines in the file of the sink, without duplicates: after a failure, a sink may write lines again.
 func (c *connectCluster) copied() []string {
 	text, err := os.ReadFile(c.sink)
 	if err != nil {

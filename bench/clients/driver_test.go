@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// missing() skips the test because a client is not installed. With TROUPE_CLIENTS=require, it fails the test instead.
+// missing skips the test because a client is not installed. With TROUPE_CLIENTS=require, it fails the test instead.
 func missing(t *testing.T, format string, args ...any) {
 	t.Helper()
 	reason := fmt.Sprintf(format, args...) + "; \".ci/run clients\" installs it"
@@ -27,7 +27,7 @@ func missing(t *testing.T, format string, args ...any) {
 	t.Skip(reason)
 }
 
-// The type driver is a client in a process of its own.
+// driver is a client in a process of its own.
 type driver struct {
 	mu     sync.Mutex // one request at a time
 	in     io.Writer
@@ -75,7 +75,7 @@ func openDriver(t *testing.T, cmd *exec.Cmd) client {
 	return d
 }
 
-// die() kills the client before it can leave its group.
+// die kills the client before it can leave its group.
 func (d *driver) die() { d.kill() }
 
 func (d *driver) do(ctx context.Context, r request) (answer, error) {

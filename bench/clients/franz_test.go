@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The type franz is franz-go, one of the clients under test. The tests also use it to create topics, and to check what other clients have
+// franz is franz-go, one of the clients under test. The tests also use it to create topics, and to check what other clients have
 // written.
 type franz struct{ bootstrap string }
 
@@ -113,7 +113,7 @@ func (f franz) consume(ctx context.Context, r request) ([]*kgo.Record, error) {
 	return records[:r.Count], nil
 }
 
-// connection() returns the options for a connection to the brokers. The request may have a login.
+// connection returns the options for a connection to the brokers. The request may have a login.
 func (f franz) connection(r request) ([]kgo.Opt, error) {
 	l := r.Login
 	if l == nil {

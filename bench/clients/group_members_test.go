@@ -39,7 +39,7 @@ type testGroup struct {
 	seen map[place]string // last reader of each record
 }
 
-// The type place is the position of a record.
+// place is the position of a record.
 type place struct {
 	partition int32
 	offset    int64
@@ -58,8 +58,8 @@ type testMember struct {
 	fault error // error of the last poll
 }
 
-// The type member is a group member that uses franz-go or kcat. For these two clients, this package implements join(), poll() and
-// leave(). For other clients, the driver's program implements them.
+// member is a group member that uses franz-go or kcat. For these two clients, this package implements join, poll and
+// leave. For other clients, the driver's program implements them.
 type member interface {
 	join(r request) error
 	poll(ctx context.Context, r request) (answer, error)
@@ -103,7 +103,7 @@ func newTestGroupAt(t *testing.T, bootstrap string, partitions int32, replicas i
 	return c
 }
 
-// join() starts a client, which joins the group and then polls in the background.
+// join starts a client, which joins the group and then polls in the background.
 func (c *testGroup) join(k kind, how request) *testMember {
 	c.t.Helper()
 	h := &testMember{name: k.name, client: k.member(c.t, c.bootstrap), group: c, done: make(chan struct{}), read: map[place]bool{}}
@@ -146,21 +146,21 @@ func (h *testMember) work(ctx context.Context) {
 	}
 }
 
-// count() returns how many records the member has read.
+// count returns how many records the member has read.
 func (h *testMember) count() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.read)
 }
 
-// err() returns the error that ended the member.
+// err returns the error that ended the member.
 func (h *testMember) err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.fault
 }
 
-// partitions() returns each partition p of which the member has read a record at or after the offset since[p].
+// partitions returns each partition p of which the member has read a record at or after the offset since[p].
 func (h *testMember) partitions(since []int64) map[int32]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -173,7 +173,7 @@ func (h *testMember) partitions(since []int64) map[int32]bool {
 	return found
 }
 
-// leave() stops the polls of the member, and makes it leave the group.
+// leave stops the polls of the member, and makes it leave the group.
 func (h *testMember) leave() {
 	h.group.t.Helper()
 	h.stop()
@@ -183,7 +183,7 @@ func (h *testMember) leave() {
 	}
 }
 
-// die() kills the member before it can leave the group.
+// die kills the member before it can leave the group.
 func (h *testMember) die() {
 	h.group.t.Helper()
 	h.stop()
@@ -195,7 +195,7 @@ func (h *testMember) die() {
 	<-h.done
 }
 
-// produce() writes n records to each partition.
+// produce writes n records to each partition.
 func (c *testGroup) produce(n int) {
 	c.t.Helper()
 	var all []record
@@ -253,7 +253,7 @@ func (c *testGroup) unread() string {
 	return ""
 }
 
-// offsets() returns the committed offsets. It uses a new client, because an old client may keep sending requests to a dead
+// offsets returns the committed offsets. It uses a new client, because an old client may keep sending requests to a dead
 // coordinator.
 func (c *testGroup) offsets() (kadm.OffsetResponses, error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...))

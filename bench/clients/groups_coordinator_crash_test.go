@@ -49,7 +49,7 @@ func (a *rawClient) holdAll(group, protocol string) (leave func() string) {
 	return func() string { return named(ask[*kmsg.LeaveGroupResponse](a, q).ErrorCode) }
 }
 
-// beatOn sends heartbeats of a KIP-848 member until stop() is called. It ignores the answers.
+// beatOn sends heartbeats of a KIP-848 member until stop is called. It ignores the answers.
 func (a *rawClient) beatOn(q *kmsg.ConsumerGroupHeartbeatRequest) (stop func()) {
 	ctx, cancel := context.WithCancel(a.t.Context())
 	done := make(chan struct{})
@@ -80,13 +80,13 @@ func (c *testGroup) awaitRebalance() {
 	})
 }
 
-// eventually() waits until holds() returns true.
+// eventually waits until holds returns true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	eventuallyWithin(t, settleLimit, what, holds)
 }
 
-// eventuallyWithin waits until holds() returns true, and fails the test after the limit.
+// eventuallyWithin waits until holds returns true, and fails the test after the limit.
 func eventuallyWithin(t *testing.T, limit time.Duration, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(limit); !holds(); time.Sleep(10 * time.Millisecond) {

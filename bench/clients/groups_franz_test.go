@@ -24,7 +24,7 @@ type franzMember struct {
 	inTransaction bool
 }
 
-// The type connections has the connections of a client that runs in this process. A test closes them to simulate the death of
+// connections has the connections of a client that runs in this process. A test closes them to simulate the death of
 // the client.
 type connections struct {
 	mu    sync.Mutex
@@ -68,7 +68,7 @@ func openFranzMember(t *testing.T, bootstrap string) client {
 	return m
 }
 
-// die() closes the connections of the member, so that it cannot leave its group.
+// die closes the connections of the member, so that it cannot leave its group.
 func (m *franzMember) die() {
 	m.connections.cut()
 	if m.client != nil {

@@ -62,7 +62,7 @@ func (m *kcatMember) join(r request) error {
 		for err := error(nil); err == nil; {
 			err = m.readOne(in)
 		}
-		_ = m.cmd.Wait() // ignores the error, because poll() returns kcat's error output
+		_ = m.cmd.Wait() // ignores the error, because poll returns kcat's error output
 	}()
 	return nil
 }
@@ -90,7 +90,7 @@ func (m *kcatMember) readOne(in *bufio.Reader) error {
 	return nil
 }
 
-// poll() returns the records that kcat has read since the last call.
+// poll returns the records that kcat has read since the last call.
 func (m *kcatMember) poll(ctx context.Context, r request) (answer, error) {
 	select {
 	case <-m.ended:
@@ -111,7 +111,7 @@ func (m *kcatMember) leave(context.Context) error {
 	return nil
 }
 
-// die() kills kcat before it can leave the group.
+// die kills kcat before it can leave the group.
 func (m *kcatMember) die() {
 	if m.cmd != nil && m.cmd.Process != nil {
 		_ = m.cmd.Process.Kill() // kcat may already have ended

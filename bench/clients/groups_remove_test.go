@@ -65,7 +65,7 @@ func (c *testGroup) expectShared(members map[string]*watched) {
 	})
 }
 
-// losses() returns how many partitions each member has lost.
+// losses returns how many partitions each member has lost.
 func losses(members map[string]*watched) map[string]int {
 	lost := map[string]int{}
 	for name, m := range members {

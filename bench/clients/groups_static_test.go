@@ -36,7 +36,7 @@ func TestStaticKIP848MemberKeepsPartitionsWhileAway(t *testing.T) {
 	})
 }
 
-// instances() returns the partitions of each member of a KIP-848 group, by instance id, and the group's epoch.
+// instances returns the partitions of each member of a KIP-848 group, by instance id, and the group's epoch.
 func (c *testGroup) instances() (assigned map[string][]int32, epoch int32) {
 	c.t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.bootstrap, ",")...))

@@ -136,7 +136,7 @@ func TestStaticMemberKeepsPartitionsAfterRestart(t *testing.T) {
 	})
 }
 
-// assignments() returns the partitions of each member of a classic group, by instance id.
+// assignments returns the partitions of each member of a classic group, by instance id.
 func (c *testGroup) assignments() map[string]string {
 	c.t.Helper()
 	groups, err := c.admin.DescribeGroups(c.t.Context(), c.group)

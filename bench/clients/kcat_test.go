@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// The type kcat runs the program kcat for each request.
+// kcat runs the program kcat for each request.
 type kcat struct{ path, bootstrap string }
 
 func openKcat(t *testing.T, bootstrap string) client {
@@ -62,7 +62,7 @@ const (
 	kcatKey    = "<end of key>"
 )
 
-// produce() writes the records in their order. One run of kcat uses the same partition and headers for all its records.
+// produce writes the records in their order. One run of kcat uses the same partition and headers for all its records.
 // So produce starts kcat again when the partition or the headers change.
 func (k kcat) produce(ctx context.Context, r request) error {
 	for len(r.Records) > 0 {

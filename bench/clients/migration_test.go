@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed/kafkaconnect"
 )
 
-// The type migration runs the commands of cmd/MIGRATING.md ("the page"). It changes nothing in them except the addresses,
+// migration runs the commands of cmd/MIGRATING.md ("the page"). It changes nothing in them except the addresses,
 // which it replaces with those of the test's brokers.
 type migration struct {
 	t         *testing.T
@@ -143,7 +143,7 @@ func newMigration(t *testing.T) *migration {
 	return m
 }
 
-// script() returns a script like those in Kafka's directory bin.
+// script returns a script like those in Kafka's directory bin.
 func script(jars, class string) string {
 	return fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", strings.Join(kafkaconnect.Java(jars, class).Args, "' '"))
 }
@@ -157,7 +157,7 @@ func (m *migration) write(name, text string) {
 
 var codeBlocks = regexp.MustCompile("(?ms)^ *```(\\w+)\n(.*?)^ *```$")
 
-// block() returns the page's first code block in the given language that contains the given words.
+// block returns the page's first code block in the given language that contains the given words.
 func (m *migration) block(language, words string) string {
 	m.t.Helper()
 	for _, found := range codeBlocks.FindAllStringSubmatch(m.page, -1) {
@@ -183,7 +183,7 @@ func (m *migration) run(commands string) (string, error) {
 	return string(out), err
 }
 
-// start() starts commands that run until the test ends them.
+// start starts commands that run until the test ends them.
 func (m *migration) start(commands string) *testbed.Program {
 	m.t.Helper()
 	p, err := testbed.StartProgram(m.command(context.Background(), commands))
@@ -206,7 +206,7 @@ func endWithTest(t *testing.T, p *testbed.Program) {
 // startLimit is the longest time until MirrorMaker or Kafka Connect works. On a busy machine, they need minutes to start.
 const startLimit = 5 * time.Minute
 
-// await() waits until a consumer can read the first partition of a topic up to the given offset.
+// await waits until a consumer can read the first partition of a topic up to the given offset.
 func (m *migration) await(bootstrap, topic string, end int) {
 	m.t.Helper()
 	admin := kadm.NewClient(connect(m.t, strings.Split(bootstrap, ",")[0]))
@@ -217,7 +217,7 @@ func (m *migration) await(bootstrap, topic string, end int) {
 	})
 }
 
-// consume() joins the group, and reads until it has the records with all texts. Then it commits its position, and leaves the group. It
+// consume joins the group, and reads until it has the records with all texts. Then it commits its position, and leaves the group. It
 // returns the number of other records that it has read.
 func (m *migration) consume(bootstrap, group string, texts ...string) (others int) {
 	m.t.Helper()

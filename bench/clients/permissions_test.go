@@ -44,7 +44,7 @@ func clientFrom(t *testing.T, bootstrap, host string) *kgo.Client {
 	return connect(t, bootstrap, kgo.Dialer(from.DialContext))
 }
 
-// grant() replaces the ACLs for a host, and waits until the broker applies them.
+// grant replaces the ACLs for a host, and waits until the broker applies them.
 func grant(a *rawClient, host string, rights []rightstest.Right) {
 	a.t.Helper()
 	remove := kmsg.NewPtrDeleteACLsRequest()
@@ -67,7 +67,7 @@ func addACLs(a *rawClient, acls ...kmsg.CreateACLsRequestCreation) {
 	}
 }
 
-// allow() adds ACLs for a host that has no others, and waits until the broker applies them.
+// allow adds ACLs for a host that has no others, and waits until the broker applies them.
 func allow(a *rawClient, host string, rights []rightstest.Right) {
 	a.t.Helper()
 	var acls []kmsg.CreateACLsRequestCreation
@@ -252,7 +252,7 @@ func checkPermissions(t *testing.T, address string) {
 	}
 }
 
-// deny() forbids an operation to all clients, also to those at 127.0.0.1.
+// deny forbids an operation to all clients, also to those at 127.0.0.1.
 func deny(t *testing.T, admin *kgo.Client, on wire.ResourceType, name string, o wire.Operation) {
 	t.Helper()
 	addACLs(&rawClient{t: t, client: admin}, kmsg.CreateACLsRequestCreation{

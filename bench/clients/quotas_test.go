@@ -117,7 +117,7 @@ func shareAll(t *testing.T, topic, id string) (time.Duration, error) {
 
 var recordsPerSecond = regexp.MustCompile(`records sent, ([0-9.]+) records/sec`)
 
-// limited() returns a client with one limit. If kafka26 is true, the client sends requests only in the versions that Kafka 2.6
+// limited returns a client with one limit. If kafka26 is true, the client sends requests only in the versions that Kafka 2.6
 // has.
 func limited(t *testing.T, quota string, limit float64, kafka26 bool) *rawClient {
 	t.Helper()

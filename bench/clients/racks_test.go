@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/node"
 )
 
-// The type racks is a cluster of three brokers in two racks, with a topic of one partition. The leader is in rack a, and one follower is
+// racks is a cluster of three brokers in two racks, with a topic of one partition. The leader is in rack a, and one follower is
 // in rack b.
 type racks struct {
 	*inprocess.Bed
@@ -81,7 +81,7 @@ func (r *racks) produce(n int) {
 	}
 }
 
-// consume() reads all records from an offset on, and checks their order.
+// consume reads all records from an offset on, and checks their order.
 func (r *racks) consume(c *kgo.Client, from int) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), answerLimit)
@@ -100,7 +100,7 @@ func (r *racks) consume(c *kgo.Client, from int) {
 	}
 }
 
-// served() returns how many bytes a broker has sent to consumers from its follower replicas.
+// served returns how many bytes a broker has sent to consumers from its follower replicas.
 func (r *racks) served(b *inprocess.Broker) float64 {
 	r.t.Helper()
 	found, err := testbed.ReadMetrics(r.t.Context(), b.Admin(), "troupe_kafka_follower_fetched_bytes_total")
@@ -110,7 +110,7 @@ func (r *racks) served(b *inprocess.Broker) float64 {
 	return found[0]
 }
 
-// expectServed checks how many bytes the brokers have sent as followers. earlierBytes is an earlier result of served() for
+// expectServed checks how many bytes the brokers have sent as followers. earlierBytes is an earlier result of served for
 // the follower in rack b. Since then, this follower must have sent at least the bytes of the given number of records, and
 // at most twice as many. The other brokers must have sent none.
 func (r *racks) expectServed(earlierBytes float64, records int) {

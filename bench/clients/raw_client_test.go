@@ -27,7 +27,7 @@ type rawClient struct {
 
 func (a *rawClient) timeout() int32 { return cmp.Or(a.timeoutMillis, 30_000) }
 
-// connect() returns a client that sends each request only once.
+// connect returns a client that sends each request only once.
 func connect(t *testing.T, bootstrap string, more ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(bootstrap), kgo.RequestRetries(0), kgo.ClientID("rawClient")}, more...)...)
@@ -73,7 +73,7 @@ func (a *rawClient) limitVersion(key kmsg.Key, version int16) {
 	a.client = connect(a.t, bootstrap, kgo.MaxVersions(versions))
 }
 
-// inVersion returns a function that calls ask() after it has limited the version of an API.
+// inVersion returns a function that calls ask after it has limited the version of an API.
 func inVersion(key kmsg.Key, version int16, ask func(*rawClient) string) func(*rawClient) string {
 	return func(a *rawClient) string {
 		a.limitVersion(key, version)
@@ -114,7 +114,7 @@ func (a *rawClient) subscription() []byte {
 	return m.AppendTo(nil)
 }
 
-// joined() forms a group with one member, and returns the member's id and the generation.
+// joined forms a group with one member, and returns the member's id and the generation.
 func (a *rawClient) joined(group string, instance *string) (member string, generation int32) {
 	a.t.Helper()
 	q := a.joinRequest(group)
@@ -165,7 +165,7 @@ func (a *rawClient) commit(q *kmsg.OffsetCommitRequest) string {
 	return strings.Join(codes, " ")
 }
 
-// fetch() asks for the committed offsets of partition 0, and of partition 9, which does not exist. It returns the error code of the group,
+// fetch asks for the committed offsets of partition 0, and of partition 9, which does not exist. It returns the error code of the group,
 // and the number, error code and offset of each partition.
 func (a *rawClient) fetch(group string, change func(*kmsg.OffsetFetchRequestGroup)) string {
 	a.t.Helper()
@@ -323,7 +323,7 @@ func modernFetch(change func(*kmsg.OffsetFetchRequestGroup)) func(*rawClient) st
 	}
 }
 
-// oldFetch is fetch() for versions below 8, in which a request names a single group.
+// oldFetch is fetch for versions below 8, in which a request names a single group.
 func oldFetch(a *rawClient) string {
 	q := kmsg.NewPtrOffsetFetchRequest()
 	q.Group, q.Topics = a.group(), []kmsg.OffsetFetchRequestTopic{{Topic: a.topic, Partitions: []int32{0, 9}}}

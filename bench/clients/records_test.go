@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The type written has the records that a client wrote. The records of partition i are compressed with codecs[i].
+// written has the records that a client wrote. The records of partition i are compressed with codecs[i].
 type written struct {
 	by      kind
 	topic   string
@@ -25,7 +25,7 @@ func produce(t *testing.T, c client, r request) {
 	}
 }
 
-// write() creates a topic, and writes records to it with the client c. Each partition gets a different codec.
+// write creates a topic, and writes records to it with the client c. Each partition gets a different codec.
 func write(t *testing.T, k kind, c client) *written {
 	t.Helper()
 	w := &written{by: k, topic: newTopic(t, int32(len(codecs))), records: make([][]record, len(codecs)), since: time.Now()}
@@ -63,7 +63,7 @@ func verifyCodecs(t *testing.T, w *written) {
 	}
 }
 
-// compare() fails if the records that were read differ from those that were written.
+// compare fails if the records that were read differ from those that were written.
 func compare(t *testing.T, label string, w *written, reader kind, want, got []record) {
 	t.Helper()
 	if len(got) != len(want) {

@@ -138,7 +138,7 @@ func startSecured(t *testing.T, flags ...string) *secured.Broker {
 	return broker
 }
 
-// The type tokens has the paths of two files with tokens for secured.User. The signature of the valid token matches the public keys of
+// tokens has the paths of two files with tokens for secured.User. The signature of the valid token matches the public keys of
 // the issuer.
 type tokens struct {
 	valid, forged string

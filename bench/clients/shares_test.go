@@ -24,7 +24,7 @@ func openShare(t *testing.T, bootstrap, topic, group string) shareConsumer {
 	return shareConsumer{t, c}
 }
 
-// take() reads until the member has got the given number of records. It returns sorted texts: "3 x2" is the
+// take reads until the member has got the given number of records. It returns sorted texts: "3 x2" is the
 // record at offset 3, delivered for the second time.
 func (c shareConsumer) take(count int) []string {
 	c.Helper()
@@ -45,7 +45,7 @@ func (c shareConsumer) take(count int) []string {
 	return got
 }
 
-// mark() accepts, rejects or releases records, and waits for the outcome.
+// mark accepts, rejects or releases records, and waits for the outcome.
 func (c shareConsumer) mark(as string, offsets ...int64) {
 	c.Helper()
 	if _, err := c.do(c.Context(), request{Op: "acknowledge", Mark: as, Offsets: offsets}); err != nil {

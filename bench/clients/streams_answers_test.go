@@ -163,7 +163,7 @@ func (a *rawClient) streamsBeat(q *streamsBeat) string {
 	return answer
 }
 
-// streamsJoins returns a function that sends the first heartbeat of a member. change() modifies the heartbeat first.
+// streamsJoins returns a function that sends the first heartbeat of a member. change modifies the heartbeat first.
 func streamsJoins(change func(*rawClient, *streamsBeat)) func(*rawClient) string {
 	return func(a *rawClient) string {
 		q := a.streamsJoin()
@@ -172,12 +172,12 @@ func streamsJoins(change func(*rawClient, *streamsBeat)) func(*rawClient) string
 	}
 }
 
-// changedTopology returns a function that sends the first heartbeat of a member. change() modifies the topology in the heartbeat first.
+// changedTopology returns a function that sends the first heartbeat of a member. change modifies the topology in the heartbeat first.
 func changedTopology(change func(*rawClient, *subtopology)) func(*rawClient) string {
 	return streamsJoins(func(a *rawClient, q *streamsBeat) { change(a, &q.Topology.Subtopologies[0]) })
 }
 
-// streamsLater returns a function that sends the first two heartbeats of a member. change() modifies the second heartbeat before it is sent.
+// streamsLater returns a function that sends the first two heartbeats of a member. change modifies the second heartbeat before it is sent.
 func streamsLater(change func(*streamsBeat)) func(*rawClient) string {
 	return func(a *rawClient) string {
 		q := a.streamsJoin()
@@ -189,7 +189,7 @@ func streamsLater(change func(*streamsBeat)) func(*rawClient) string {
 	}
 }
 
-// another() creates a topic, and returns its name.
+// another creates a topic, and returns its name.
 func (a *rawClient) another(partitions int32) string {
 	a.t.Helper()
 	name := newTopic(a.t, partitions)

@@ -21,7 +21,7 @@ const (
 	configCommand = "org.apache.kafka.tools.ConfigCommand"
 )
 
-// tool() runs one of Apache Kafka's command line tools and returns its output.
+// tool runs one of Apache Kafka's command line tools and returns its output.
 func tool(t *testing.T, input, class string, args ...string) string {
 	t.Helper()
 	out, err := tryTool(t, input, class, args...)
@@ -31,7 +31,7 @@ func tool(t *testing.T, input, class string, args ...string) string {
 	return out
 }
 
-// tryTool runs a tool like tool(), but returns an error of the tool instead of failing the test.
+// tryTool runs a tool like tool, but returns an error of the tool instead of failing the test.
 func tryTool(t *testing.T, input, class string, args ...string) (string, error) {
 	t.Helper()
 	cmd := javaCommand(t, class, args...)
@@ -202,11 +202,11 @@ func TestKafkaDumpToolReadsSegments(t *testing.T) {
 	}
 }
 
-// The variable "complaint" matches what the dump tool reports about damaged files. It does not match "offset -1 is followed by", which the tool
+// complaint matches what the dump tool reports about damaged files. It does not match "offset -1 is followed by", which the tool
 // wrongly reports for every segment except the first.
 var complaint = regexp.MustCompile(`isvalid: false|Mismatches in|\n +\d+ is followed by|Could not|Exception|corrupt`)
 
-// excerpt() returns some lines of an output, beginning with the first line that contains the word.
+// excerpt returns some lines of an output, beginning with the first line that contains the word.
 func excerpt(out, word string) string {
 	from := max(strings.Index(out, word), 0)
 	from = strings.LastIndex(out[:from], "\n") + 1

@@ -40,7 +40,7 @@ func TestTransactionRequestsGetKafkaAnswers(t *testing.T) {
 	}
 }
 
-// The type versions has the highest version of each API that a client uses.
+// versions has the highest version of each API that a client uses.
 type versions map[kmsg.Key]int16
 
 // beforeV2 has the highest versions of clients that do not support version 2 of the transaction protocol (KIP-890).
@@ -59,7 +59,7 @@ func (a *rawClient) limitVersions(limits versions) {
 	a.client = connect(a.t, bootstrap, kgo.MaxVersions(most))
 }
 
-// The type transactor is a transactional producer that sends single requests.
+// transactor is a transactional producer that sends single requests.
 type transactor struct {
 	*rawClient
 	name     string // transactional id
@@ -84,7 +84,7 @@ var temporary = []*kerr.Error{
 	kerr.NotLeaderForPartition,
 }
 
-// afterTemporaryErrors() repeats a request while the answer is a temporary error. Brokers return such errors, for
+// afterTemporaryErrors repeats a request while the answer is a temporary error. Brokers return such errors, for
 // example, while the previous transaction is being completed.
 func afterTemporaryErrors(x *transactor, do func() string) string {
 	x.t.Helper()
@@ -98,7 +98,7 @@ func afterTemporaryErrors(x *transactor, do func() string) string {
 	return got
 }
 
-// init() gets the next epoch of the producer.
+// init gets the next epoch of the producer.
 func (x *transactor) init(change func(*kmsg.InitProducerIDRequest)) string {
 	x.t.Helper()
 	find := kmsg.NewPtrFindCoordinatorRequest()
@@ -179,7 +179,7 @@ func (x *transactor) addOffsets(change func(*kmsg.AddOffsetsToTxnRequest)) strin
 	return afterTemporaryErrors(x, func() string { return named(ask[*kmsg.AddOffsetsToTxnResponse](x.rawClient, q).ErrorCode) })
 }
 
-// The type batch describes a produced batch of one record.
+// batch describes a produced batch of one record.
 type batch struct {
 	producer wire.ProducerID
 	epoch    wire.ProducerEpoch
@@ -217,7 +217,7 @@ func (x *transactor) produce(change func(*batch)) string {
 	})
 }
 
-// end() ends the transaction. It returns the error code, and by how much the producer epoch has risen.
+// end ends the transaction. It returns the error code, and by how much the producer epoch has risen.
 func (x *transactor) end(commit bool, change func(*kmsg.EndTxnRequest)) string {
 	x.t.Helper()
 	q := kmsg.NewPtrEndTxnRequest()
@@ -249,7 +249,7 @@ func (x *transactor) commitOffset(change func(*kmsg.TxnOffsetCommitRequest)) str
 	})
 }
 
-// latest() returns the high watermark for isolation 0 (read_uncommitted), and the last stable offset for 1 (read_committed).
+// latest returns the high watermark for isolation 0 (read_uncommitted), and the last stable offset for 1 (read_committed).
 func (x *transactor) latest(isolation int8) int64 {
 	x.t.Helper()
 	q := kmsg.NewPtrListOffsetsRequest()
@@ -260,7 +260,7 @@ func (x *transactor) latest(isolation int8) int64 {
 	return ask[*kmsg.ListOffsetsResponse](x.rawClient, q).Topics[0].Partitions[0].Offset
 }
 
-// mark() writes an abort marker, as the tool kafka-transactions does.
+// mark writes an abort marker, as the tool kafka-transactions does.
 func (x *transactor) mark(change func(*kmsg.WriteTxnMarkersRequestMarker)) string {
 	x.t.Helper()
 	m := kmsg.NewWriteTxnMarkersRequestMarker()
@@ -274,7 +274,7 @@ func (x *transactor) mark(change func(*kmsg.WriteTxnMarkersRequestMarker)) strin
 	return named(ask[*kmsg.WriteTxnMarkersResponse](x.rawClient, q).Markers[0].Topics[0].Partitions[0].ErrorCode)
 }
 
-// begun() returns a function that initializes the producer, and then calls ask().
+// begun returns a function that initializes the producer, and then calls ask.
 func begun(ask func(*transactor) string) func(*transactor) string {
 	return func(x *transactor) string {
 		if got := x.init(nil); got != "NONE" {
@@ -284,7 +284,7 @@ func begun(ask func(*transactor) string) func(*transactor) string {
 	}
 }
 
-// opened() returns a function that begins a transaction, writes a record in it, and then calls ask().
+// opened returns a function that begins a transaction, writes a record in it, and then calls ask.
 func opened(ask func(*transactor) string) func(*transactor) string {
 	return begun(func(x *transactor) string {
 		if got := x.add(nil) + " " + x.produce(nil); got != "NONE NONE" {
@@ -462,7 +462,7 @@ var transactionRequests = []struct {
 		got = append(got, afterTemporaryErrors(x, func() string {
 			p := ask[*kmsg.OffsetFetchResponse](x.rawClient, q).Groups[0].Topics[0].Partitions[0]
 			if p.ErrorCode == kerr.UnstableOffsetCommit.Code {
-				return kerr.ConcurrentTransactions.Message // so afterTemporaryErrors() asks again until the marker is written
+				return kerr.ConcurrentTransactions.Message // so afterTemporaryErrors asks again until the marker is written
 			}
 			return fmt.Sprintf("%s:%d", named(p.ErrorCode), p.Offset)
 		}))

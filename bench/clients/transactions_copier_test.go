@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type copier is Kafka's own test program for transactions. It copies a partition in transactions, some of which it aborts
+// copier is Kafka's own test program for transactions. It copies a partition in transactions, some of which it aborts
 // at random.
 type copier struct {
 	t      *testing.T
@@ -60,7 +60,7 @@ func (c *copier) awaitRemaining(n int) {
 	c.t.Fatalf("the copier ended; its last status line was %q, want one with at most %d remaining records:\n%s", last, n, &c.stderr)
 }
 
-// numbered() returns the texts 0, 1, 2 and so on.
+// numbered returns the texts 0, 1, 2 and so on.
 func numbered(n int) []string {
 	texts := make([]string, n)
 	for i := range texts {

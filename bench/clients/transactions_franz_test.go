@@ -16,7 +16,7 @@ func transactional(id string) []kgo.Opt {
 	}
 }
 
-// transact() writes r.Records to r.Topic in a transaction. If r.Count is not 0, the client must be a member of a group. Then
+// transact writes r.Records to r.Topic in a transaction. If r.Count is not 0, the client must be a member of a group. Then
 // the client also reads up to r.Count records, writes them to r.Topic, and commits their offsets in the transaction.
 func (m *franzMember) transact(ctx context.Context, r request) (a answer, err error) {
 	if m.client == nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The type watched is a member that keeps a list of its assignments. When the coordinator revokes partitions for the first
-// time, the member returns them only after the test has called give().
+// watched is a member that keeps a list of its assignments. When the coordinator revokes partitions for the first
+// time, the member returns them only after the test has called give.
 type watched struct {
 	client *kgo.Client
 	asked  chan []int32 // receives the partitions of the first revocation
@@ -88,7 +88,7 @@ func (w *watched) note(list *[]int32, partitions []int32) {
 	*list = append(*list, partitions...)
 }
 
-// work() reads and commits, also while the member delays a rebalance.
+// work reads and commits, also while the member delays a rebalance.
 func (w *watched) work(ctx context.Context) {
 	for ctx.Err() == nil {
 		records := w.client.PollFetches(ctx).Records()
@@ -115,7 +115,7 @@ func (w *watched) awaitAsked(t *testing.T) []int32 {
 	}
 }
 
-// await() waits until the member has committed all records of these partitions.
+// await waits until the member has committed all records of these partitions.
 func (w *watched) await(c *testGroup, when string, partitions []int32) {
 	c.t.Helper()
 	for deadline := time.Now().Add(settleLimit); ; time.Sleep(10 * time.Millisecond) {
@@ -144,7 +144,7 @@ func (w *watched) isBeyond(since []int64) bool {
 	return true
 }
 
-// has() returns how many partitions the member has, and how many it has lost.
+// has returns how many partitions the member has, and how many it has lost.
 func (w *watched) has() (partitions, lost int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -25,7 +25,7 @@ const payments = 3000
 
 var work string // directory of the binaries
 
-// build() compiles all examples once for all tests, without debug information.
+// build compiles all examples once for all tests, without debug information.
 var build = sync.OnceValue(func() error {
 	if out, err := exec.Command("go", "build", "-ldflags=-w", "-o", work, "./...").CombinedOutput(); err != nil {
 		return fmt.Errorf("build the examples: %w\n%s", err, out)
@@ -213,7 +213,7 @@ func TestExamplesEndIfGroupRejectsMember(t *testing.T) {
 	}
 }
 
-// total() returns how many records the stored sums of all partitions include, and the total of these sums.
+// total returns how many records the stored sums of all partitions include, and the total of these sums.
 func total(t *testing.T, dir string) (all struct{ Next, Sum int64 }) {
 	for partition := range partitions {
 		b, err := os.ReadFile(filepath.Join(dir, strconv.Itoa(partition)))
@@ -234,7 +234,7 @@ func total(t *testing.T, dir string) (all struct{ Next, Sum int64 }) {
 
 const partitions = 4
 
-// The type bench is a broker with the topic payments and short sessions for group members.
+// bench is a broker with the topic payments and short sessions for group members.
 type bench struct {
 	t    *testing.T
 	addr string
@@ -263,7 +263,7 @@ func newBench(t *testing.T, settings ...string) *bench {
 	return b
 }
 
-// produce() writes records with the keys from, from+1, ..., to.
+// produce writes records with the keys from, from+1, ..., to.
 func (b *bench) produce(from, to int) {
 	p, err := b.c.NewProducer()
 	if err != nil {
@@ -295,7 +295,7 @@ func (b *bench) eventually(what string, holds func() bool) {
 	}
 }
 
-// The type member is a running example program.
+// member is a running example program.
 type member struct {
 	cmd   *exec.Cmd
 	ended chan struct{}
@@ -358,7 +358,7 @@ func (m *member) await(t *testing.T, lines int) {
 	}
 }
 
-// kill() kills the process and waits for its end.
+// kill kills the process and waits for its end.
 func (m *member) kill() {
 	_ = m.cmd.Process.Kill() // returns an error if the process has ended
 	<-m.ended

@@ -18,7 +18,7 @@ const (
 	maxPartitions = 10_000
 )
 
-// The type broker is the floor broker: the minimal broker with which benchmarks compare Troupe (main.go).
+// broker is the floor broker: the minimal broker with which benchmarks compare Troupe (main.go).
 type broker struct {
 	data        string
 	groupCommit bool // whether produce requests with acks=all are answered after an fdatasync, which several batches share
@@ -38,7 +38,7 @@ func newBroker(data string, groupCommit bool, at *net.TCPAddr) *broker {
 	}
 }
 
-// topic() returns the partitions of a topic, or nil if there is no such topic.
+// topic returns the partitions of a topic, or nil if there is no such topic.
 func (b *broker) topic(name string) []*partition {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -52,7 +52,7 @@ func partitionAt(partitions []*partition, number int32) *partition {
 	return partitions[number]
 }
 
-// answer() returns the response to a request, or nil if the floor broker does not support the request.
+// answer returns the response to a request, or nil if the floor broker does not support the request.
 func (b *broker) answer(request kmsg.Request) kmsg.Response {
 	switch request := request.(type) {
 	case *kmsg.MetadataRequest:

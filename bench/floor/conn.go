@@ -17,7 +17,7 @@ import (
 
 const maxFrameBytes = 100 << 20
 
-// The type conn is a connection of a client. One goroutine reads and executes the requests, and sends the answers. With
+// conn is a connection of a client. One goroutine reads and executes the requests, and sends the answers. With
 // group commit, a second goroutine sends the answers instead. Group commit means that several batches share an fdatasync.
 type conn struct {
 	broker  *broker
@@ -27,14 +27,14 @@ type conn struct {
 	scratch answer       // used for every answer if conn.answers is nil
 }
 
-// The type answer is a response: bytes, with parts of log files between them.
+// answer is a response: bytes, with parts of log files between them.
 type answer struct {
 	bytes     []byte
 	stretches []stretch
 	after     []chan struct{} // each channel is closed after an fdatasync; the answer is sent once all are closed
 }
 
-// The type stretch is a part of a log file. It is sent after answer.bytes[:stretch.cut].
+// stretch is a part of a log file. It is sent after answer.bytes[:stretch.cut].
 type stretch struct {
 	cut         int
 	file        *partition
@@ -79,7 +79,7 @@ func (c *conn) serve() {
 	}
 }
 
-// write() sends the answers in the order of their requests.
+// write sends the answers in the order of their requests.
 func (c *conn) write() {
 	for a := range c.answers {
 		for _, synced := range a.after {
@@ -178,7 +178,7 @@ var versions = []struct{ key, lowest, highest int16 }{
 	{22, 0, 1}, // InitProducerId
 }
 
-// handle() answers a request. The caller reuses the frame afterwards.
+// handle answers a request. The caller reuses the frame afterwards.
 func (c *conn) handle(frame []byte) error {
 	key, version := int16(binary.BigEndian.Uint16(frame)), int16(binary.BigEndian.Uint16(frame[2:]))
 	body := frame[10:]

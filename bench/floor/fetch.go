@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetch() answers once the log has MinBytes of records for the client, or once MaxWaitMillis have passed.
+// fetch answers once the log has MinBytes of records for the client, or once MaxWaitMillis have passed.
 func (c *conn) fetch(a *answer, version int16, body []byte) error {
 	var request kmsg.FetchRequest
 	request.Version = version
@@ -25,7 +25,7 @@ func (c *conn) fetch(a *answer, version int16, body []byte) error {
 	}
 }
 
-// collect() fills the answer with the records that the log has now, and returns their size in bytes.
+// collect fills the answer with the records that the log has now, and returns their size in bytes.
 func (c *conn) collect(a *answer, version int16, request *kmsg.FetchRequest) (total int64) {
 	a.stretches = a.stretches[:0]
 	out := be32(a.bytes[:8], 0) // no throttling
@@ -72,7 +72,7 @@ func (c *conn) collect(a *answer, version int16, request *kmsg.FetchRequest) (to
 	return total
 }
 
-// read() returns a part of the log that begins with the batch that contains offset, and has at most budget bytes. With atLeastOne, it
+// read returns a part of the log that begins with the batch that contains offset, and has at most budget bytes. With atLeastOne, it
 // returns at least this batch, even if the batch is larger than budget.
 func (p *partition) read(offset, budget int64, atLeastOne bool) (stretch, int64) {
 	position, end, highWatermark := p.find(offset)
@@ -83,7 +83,7 @@ func (p *partition) read(offset, budget int64, atLeastOne bool) (stretch, int64)
 	return stretch{file: p, position: position, n: n}, highWatermark
 }
 
-// await() returns when records are appended to one of the requested partitions, or when the time d is over.
+// await returns when records are appended to one of the requested partitions, or when the time d is over.
 func (b *broker) await(request *kmsg.FetchRequest, foundNothing bool, d time.Duration) {
 	more := make(chan struct{}, 1)
 	for i := range request.Topics {
@@ -95,7 +95,7 @@ func (b *broker) await(request *kmsg.FetchRequest, foundNothing bool, d time.Dur
 				continue
 			}
 			if p.park(wanted.FetchOffset, more) && foundNothing {
-				wake(more) // the records were appended after collect() had looked for them
+				wake(more) // the records were appended after collect had looked for them
 			}
 			defer p.unpark(more)
 		}

@@ -72,7 +72,7 @@ func run(listen, data, durability string) error {
 	return nil
 }
 
-// serve() accepts connections until the listener is closed.
+// serve accepts connections until the listener is closed.
 func (b *broker) serve(listener net.Listener) {
 	for {
 		c, err := listener.Accept()

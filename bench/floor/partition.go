@@ -27,7 +27,7 @@ const (
 
 const bytesPerIndexEntry = 4096
 
-// The type partition is a log in a file. The mutex guards the fields below it, and append() holds it while writing to the file.
+// partition is a log in a file. The mutex guards the fields below it, and append holds it while writing to the file.
 // Reads and syncs of the file do not take the mutex. The fields "file" and "syncs" never change.
 type partition struct {
 	file  *os.File
@@ -42,7 +42,7 @@ type partition struct {
 
 type indexEntry struct{ offset, position int64 }
 
-// append() validates a batch, sets its base offset and writes it. It changes the batch.
+// append validates a batch, sets its base offset and writes it. It changes the batch.
 func (p *partition) append(batch []byte) (base int64, err *kerr.Error) {
 	if len(batch) < headerBytes || batch[atMagic] != 2 || !record.VerifyCRC(batch) {
 		return -1, kerr.CorruptMessage
@@ -72,14 +72,14 @@ func (p *partition) append(batch []byte) (base int64, err *kerr.Error) {
 	return base, nil
 }
 
-// synced() returns a channel that is closed once all earlier appends are on the disk.
+// synced returns a channel that is closed once all earlier appends are on the disk.
 func (p *partition) synced() chan struct{} {
 	done := make(chan struct{})
 	p.syncs <- done
 	return done
 }
 
-// syncer() calls fdatasync once for all requests that arrived during the previous call.
+// syncer calls fdatasync once for all requests that arrived during the previous call.
 func (p *partition) syncer() {
 	var group []chan struct{}
 	for first := range p.syncs {
@@ -101,7 +101,7 @@ func (p *partition) syncer() {
 	}
 }
 
-// find() returns the position of the batch that contains the given offset, the size of the log, and the log end offset. If
+// find returns the position of the batch that contains the given offset, the size of the log, and the log end offset. If
 // there is no such batch yet, the position is the size of the log.
 func (p *partition) find(offset int64) (position, end, logEndOffset int64) {
 	p.mu.Lock()
@@ -143,7 +143,7 @@ func (p *partition) logEndOffset() int64 {
 	return p.next
 }
 
-// park() adds a channel to which the next append sends. It reports whether the log already contains the given offset.
+// park adds a channel to which the next append sends. It reports whether the log already contains the given offset.
 func (p *partition) park(offset int64, w chan struct{}) (reached bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

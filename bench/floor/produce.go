@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// produce() appends the batches of the request one by one, and encodes the result of each.
+// produce appends the batches of the request one by one, and encodes the result of each.
 func (c *conn) produce(a *answer, version int16, body []byte) error {
 	var request kmsg.ProduceRequest
 	request.Version = version

@@ -91,7 +91,7 @@ func (c *checker) readLines(in io.Reader) error {
 
 var errNoHistory = errors.New("this is not a history of troupe chaos")
 
-// The type checker has everything that is known about a run up to the current line.
+// checker has everything that is known about a run up to the current line.
 type checker struct {
 	header     Header
 	found      Findings
@@ -114,7 +114,7 @@ type topic struct {
 	partitions int32
 }
 
-// The type writer has the records of a Writer.
+// writer has the records of a Writer.
 type writer struct {
 	client string
 	key    string
@@ -124,7 +124,7 @@ type writer struct {
 	acked  int64 // highest number of an acknowledged record, or -1
 }
 
-// The type reader is a Reading in progress.
+// reader is a Reading in progress.
 type reader struct {
 	Reading
 	begun    seconds
@@ -212,7 +212,7 @@ func (c *checker) addTopic(e *event) error {
 	return nil
 }
 
-// partition() returns a partition of a declared topic.
+// partition returns a partition of a declared topic.
 func (c *checker) partition(topic string, number int32) (*partition, error) {
 	place := Place{topic, number}
 	if p := c.partitions[place]; p != nil {
@@ -287,7 +287,7 @@ func (c *checker) readerEvent(e *event) error {
 	return nil
 }
 
-// report() completes the checks that need the whole history.
+// report completes the checks that need the whole history.
 func (c *checker) report() *Report {
 	final, expected, read := 0, 0, int64(0)
 	for _, t := range c.topics {

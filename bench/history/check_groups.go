@@ -17,7 +17,7 @@ type groupPlace struct {
 	Place
 }
 
-// The type ownership is what is known about one partition of a group.
+// ownership is what is known about one partition of a group.
 type ownership struct {
 	committed int64   // last offset that the coordinator has accepted or returned
 	by        *reader // reader that has committed this offset, or has begun at it
@@ -25,7 +25,7 @@ type ownership struct {
 	owner     *reader // member that got the partition last
 }
 
-// own() checks the offset at which a member of a group begins.
+// own checks the offset at which a member of a group begins.
 func (c *checker) own(r *reader, at seconds) {
 	key := groupPlace{r.Group, r.Place}
 	o := c.groups[key]

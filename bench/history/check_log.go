@@ -89,7 +89,7 @@ func (c *checker) checkTime(p *partition, r record, s *sent, offset int64, at se
 	}
 	earlier, _, _ := p.look(s.offset)
 	if earlier.record().writer == r.writer {
-		return // read() reports this violation, because both records have the same writer
+		return // read reports this violation, because both records have the same writer
 	}
 	c.add(Reordered, p, at, near{spot: spotAt(offset), records: []record{r, earlier.record()}},
 		"record %s is at offset %d, before record %s at offset %d, but was sent after that record had been acknowledged", r, offset, earlier.record(), s.offset)
@@ -132,7 +132,7 @@ func (c *checker) readAll(e *event) error {
 	return nil
 }
 
-// sequence() checks that a reader gets successive offsets.
+// sequence checks that a reader gets successive offsets.
 func (c *checker) sequence(r *reader, offset int64, at seconds) {
 	switch {
 	case offset < r.next:
@@ -146,7 +146,7 @@ func (c *checker) sequence(r *reader, offset int64, at seconds) {
 	r.next = offset + 1
 }
 
-// read() checks whether a record that a reader got fits everything that is known already.
+// read checks whether a record that a reader got fits everything that is known already.
 func (c *checker) read(r *reader, offset int64, one record, at seconds) {
 	p := r.place
 	w, s := c.sendOf(one)
@@ -196,7 +196,7 @@ func (c *checker) read(r *reader, offset int64, one record, at seconds) {
 	r.read[one.writer] = int64(one.number) + 1
 }
 
-// unwritten() reports a record that no writer sent. If the offset has no record yet, unwritten() also stores the record
+// unwritten reports a record that no writer sent. If the offset has no record yet, unwritten also stores the record
 // there. So there is no second report when another reader gets the same record.
 func (c *checker) unwritten(r *reader, offset int64, one record, at seconds) {
 	page, i := r.place.page(offset, true)
@@ -219,7 +219,7 @@ func (w *writer) writesTo(p *partition, which side) bool {
 	return w.topic == p.topic && which == neither && (w.key != "" || w.place == p)
 }
 
-// count() counts a debit or a credit for an order.
+// count counts a debit or a credit for an order.
 func (s *sent) count(which side) {
 	n := &s.debits
 	if which == credit {
@@ -228,7 +228,7 @@ func (s *sent) count(which side) {
 	*n = min(*n, math.MaxUint8-1) + 1
 }
 
-// see() stores the record that a reader got at an offset. If another record is stored there, see() adds a violation,
+// see stores the record that a reader got at an offset. If another record is stored there, see adds a violation,
 // and replaces that record only if the reading is final (began after the last write).
 //
 // The result "ok" says whether the record is now stored. "first" says whether r is the first reader that gets the record at this
@@ -267,7 +267,7 @@ func (c *checker) endReading(r *reader, e *event) {
 	c.checkKeys(r, e)
 }
 
-// The type gap is a range of offsets at which a reader got no record.
+// gap is a range of offsets at which a reader got no record.
 type gap struct {
 	from, to int64
 	at       seconds

@@ -44,7 +44,7 @@ const (
 	Transfers Content = "transfers" // a debit and a credit for each order, written in transactions
 )
 
-// The type event is a line of a history file after the header. Each kind of event uses some of the fields. In the file, event.At is called
+// event is a line of a history file after the header. Each kind of event uses some of the fields. In the file, event.At is called
 // t. The other fields have the same names as here, but in lower case.
 type event struct {
 	At        seconds // time since the start of the run
@@ -82,7 +82,7 @@ type event struct {
 	Abandoned int64
 }
 
-// The type seconds is a duration. In JSON, it is a number of seconds with six decimals.
+// seconds is a duration. In JSON, it is a number of seconds with six decimals.
 type seconds time.Duration
 
 // MarshalJSON implements json.Marshaler.
@@ -98,7 +98,7 @@ func (s *seconds) UnmarshalJSON(b []byte) (err error) {
 	return err
 }
 
-// The type side says whether a record is a debit, a credit or neither. The debit and the credit for an order both have the
+// side says whether a record is a debit, a credit or neither. The debit and the credit for an order both have the
 // writer and the number of this order.
 type side uint8
 
@@ -110,7 +110,7 @@ const (
 
 func (s side) String() string { return [...]string{"record", "debit", "credit"}[s] }
 
-// The type record identifies a record. A history file has it as "3:17": record 17 of writer 3. If this record is an
+// record identifies a record. A history file has it as "3:17": record 17 of writer 3. If this record is an
 // order, its debit and its credit are "-3:17" and "+3:17".
 type record struct {
 	writer uint32
@@ -121,10 +121,10 @@ type record struct {
 // maxWriters limits the number of a writer to 30 bits. So this number and the two bits of record.side fit into 32 bits.
 const maxWriters = 1<<30 - 1
 
-// The variable "foreign" represents a record that none of the writers has sent.
+// foreign represents a record that none of the writers has sent.
 var foreign = record{writer: maxWriters - 1}
 
-// name() describes a record in the text of a violation.
+// name describes a record in the text of a violation.
 func (r record) name() string {
 	if r == foreign {
 		return "unknown bytes"
@@ -147,7 +147,7 @@ func (r record) append(b []byte) []byte {
 	return strconv.AppendUint(b, uint64(r.number), 10)
 }
 
-// order() returns the record in the topic of orders to which a debit or credit belongs.
+// order returns the record in the topic of orders to which a debit or credit belongs.
 func (r record) order() record { return record{writer: r.writer, number: r.number} }
 
 // The map outcomes has the name that each Outcome has in a history file.

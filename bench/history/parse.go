@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// parse() parses a line: a JSON object whose values are texts, numbers and booleans. It refuses unknown fields, because the checks might
+// parse parses a line: a JSON object whose values are texts, numbers and booleans. It refuses unknown fields, because the checks might
 // give a wrong verdict without these fields. It is several times faster than encoding/json, and allocates nothing for the frequent events.
 func parse(line []byte, e *event) error {
 	rest := bytes.TrimSpace(line)
@@ -43,7 +43,7 @@ func parse(line []byte, e *event) error {
 
 var errLine = errors.New("the line is not a JSON object with texts, numbers and booleans")
 
-// token() returns the text, number or boolean at the start of b, and the bytes after it.
+// token returns the text, number or boolean at the start of b, and the bytes after it.
 func token(b []byte) (value, rest []byte, ok bool) {
 	b = bytes.TrimLeft(b, " ")
 	end := 0
@@ -65,7 +65,7 @@ func token(b []byte) (value, rest []byte, ok bool) {
 	return b[:end], bytes.TrimLeft(b[end:], " "), true
 }
 
-// set() sets the field with the given name.
+// set sets the field with the given name.
 func (e *event) set(name, value []byte) (err error) {
 	switch string(name) {
 	case "t":

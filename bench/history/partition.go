@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The type "sent" describes a record that a writer has sent. The checker keeps one for each record of a run, so the type must be
+// sent describes a record that a writer has sent. The checker keeps one for each record of a run, so the type must be
 // small. A final reading is a reading that began after the last write.
 type sent struct {
 	offset  int64 // offset of the record; until it is known, the value that partition.acked had when the record was sent
@@ -18,7 +18,7 @@ type sent struct {
 	credits uint8 // the same for its credits
 }
 
-// The type tick is a time in tenths of a millisecond.
+// tick is a time in tenths of a millisecond.
 type tick uint32
 
 func newTick(s seconds) tick { return tick(min(int64(s)/int64(100*time.Microsecond), math.MaxUint32)) }
@@ -35,7 +35,7 @@ const (
 	astray // the record is not in the same partition as earlier records with its key
 )
 
-// The type partition has the records of a partition by their offsets.
+// partition has the records of a partition by their offsets.
 type partition struct {
 	Place
 	topic    *topic
@@ -50,14 +50,14 @@ type partition struct {
 
 const pageRecords = 64
 
-// The type page has the records at successive offsets. A bit is set in page.read if any reader has got the record, and in
+// page has the records at successive offsets. A bit is set in page.read if any reader has got the record, and in
 // page.final if a final reading has it.
 type page struct {
 	slots       [pageRecords]slot
 	read, final uint64
 }
 
-// The type slot is a record, in 8 bytes. The zero value is empty.
+// slot is a record, in 8 bytes. The zero value is empty.
 type slot struct{ writer, number uint32 }
 
 func newSlot(r record) slot { return slot{(r.writer + 1) | uint32(r.side)<<30, r.number} }
@@ -66,7 +66,7 @@ func (s slot) record() record {
 	return record{writer: s.writer&maxWriters - 1, number: s.number, side: side(s.writer >> 30)}
 }
 
-// The type moved is a record that was seen at two offsets.
+// moved is a record that was seen at two offsets.
 type moved struct {
 	record record
 	from   int64 // acknowledged offset, or the offset at which an earlier reader got the record
@@ -79,7 +79,7 @@ func newPartition(place Place, t *topic) *partition {
 	return &partition{Place: place, topic: t, pages: make(map[int64]*page), lastBase: -1, acked: -1, end: -1}
 }
 
-// page() returns the page that contains an offset, and the position of this offset in the page. It returns nil if there
+// page returns the page that contains an offset, and the position of this offset in the page. It returns nil if there
 // is no such page and create is false.
 func (p *partition) page(offset int64, create bool) (*page, int) {
 	base, i := offset/pageRecords, int(offset%pageRecords)
@@ -98,7 +98,7 @@ func (p *partition) page(offset int64, create bool) (*page, int) {
 	return found, i
 }
 
-// look() returns the record at an offset. It also returns whether any reader has got this record, and whether a final reading has it.
+// look returns the record at an offset. It also returns whether any reader has got this record, and whether a final reading has it.
 func (p *partition) look(offset int64) (at slot, read, final bool) {
 	found, i := p.page(offset, false)
 	if found == nil {
@@ -114,7 +114,7 @@ func (p *partition) eachPage(do func(base int64, page *page)) {
 	}
 }
 
-// has() returns whether a record is at an offset.
+// has returns whether a record is at an offset.
 func (p *partition) has(offset int64, r record) bool {
 	at, _, _ := p.look(offset)
 	return at == newSlot(r)

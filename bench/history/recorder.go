@@ -91,7 +91,7 @@ func (r *Recorder) fail(err error) {
 	}
 }
 
-// put() writes a value as a line.
+// put writes a value as a line.
 func (r *Recorder) put(v any) {
 	line, err := json.Marshal(v)
 	if err != nil {
@@ -108,7 +108,7 @@ func (r *Recorder) write(line []byte) {
 	}
 }
 
-// begin() begins a line with the fields that all events have. The caller holds the lock, appends further fields to r.line, and calls
+// begin begins a line with the fields that all events have. The caller holds the lock, appends further fields to r.line, and calls
 // end.
 func (r *Recorder) begin(at time.Duration, event string) {
 	r.line = append(seconds(at).append(append(r.line[:0], `{"t":`...)), `,"event":"`...)
@@ -189,7 +189,7 @@ func (r *Recorder) send(at time.Duration, one record) {
 	r.end()
 }
 
-// acknowledge() stores the acknowledgement of a record. The partition is -1 if the writer always writes to the same partition.
+// acknowledge stores the acknowledgement of a record. The partition is -1 if the writer always writes to the same partition.
 func (r *Recorder) acknowledge(at time.Duration, one record, partition int32, offset int64) {
 	if r == nil {
 		return

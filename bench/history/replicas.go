@@ -20,7 +20,7 @@ func (b Batch) String() string {
 	return fmt.Sprintf("batch %d-%d of leader epoch %d with sum %016x", b.Base, b.Last, b.Epoch, b.Sum)
 }
 
-// append() appends the batch in the format of a history file: "120-124/3/9f86d081884c7d65" is the batch with offsets 120 to 124 of leader epoch
+// append appends the batch in the format of a history file: "120-124/3/9f86d081884c7d65" is the batch with offsets 120 to 124 of leader epoch
 // 3.
 func (b Batch) append(to []byte) []byte {
 	to = append(strconv.AppendInt(to, b.Base, 10), '-')
@@ -53,7 +53,7 @@ func parseBatch(text string) (b Batch, err error) {
 	return b, nil
 }
 
-// The type replicas compares each replica of a partition with the first replica. Only the batches of the first replica stay
+// replicas compares each replica of a partition with the first replica. Only the batches of the first replica stay
 // in memory.
 type replicas struct {
 	first []Batch

@@ -31,7 +31,7 @@ type Fault struct {
 // Transactions counts the transactions of a run.
 type Transactions struct{ Committed, Aborted, Abandoned int64 }
 
-// The constant unnamed stands for the effects of a fault in a file of version 1. Such a file says only whether there was an effect.
+// unnamed stands for the effects of a fault in a file of version 1. Such a file says only whether there was an effect.
 const unnamed = "effects that the history does not name"
 
 // Fault adds a fault that has ended. The fault counts for the verdict only if it had an effect.
@@ -101,7 +101,7 @@ func (c *checker) loadWriters(all []*Writer) (load []*Writer) {
 	return load
 }
 
-// add() adds an event that was checked already.
+// add adds an event that was checked already.
 func (r *Run) add(e *event) {
 	at := time.Duration(e.At)
 	switch e.Event {

@@ -114,7 +114,7 @@ func (h *History) Availability(from, to, step time.Duration) float64 {
 	return float64(available) / float64(count)
 }
 
-// Latencies returns the times until the acknowledgement of all acknowledged records for which chosen() returns true. The argument of chosen() is
+// Latencies returns the times until the acknowledgement of all acknowledged records for which chosen returns true. The argument of chosen is
 // the time at which the record was sent.
 func (h *History) Latencies(chosen func(sent time.Duration) bool) []time.Duration {
 	var latencies []time.Duration

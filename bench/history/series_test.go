@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// acknowledge() adds a record that was sent and acknowledged at the given times, in milliseconds.
+// acknowledge adds a record that was sent and acknowledged at the given times, in milliseconds.
 func acknowledge(w *Writer, sent, done int) {
 	w.Acknowledge(w.Sending(time.Duration(sent)*time.Millisecond), 0, time.Duration(done)*time.Millisecond)
 }

@@ -27,7 +27,7 @@ func Value(writer uint32, number int64, size int) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// ParseValue returns the writer and the number of a value. It returns false if Value() has not made these bytes.
+// ParseValue returns the writer and the number of a value. It returns false if Value has not made these bytes.
 func ParseValue(b []byte) (writer uint32, number int64, ok bool) {
 	if len(b) < MinValueBytes || [4]byte(b[:4]) != valueMark {
 		return 0, 0, false
@@ -48,7 +48,7 @@ func EntryValue(order []byte, credits bool) []byte {
 	return append([]byte{'-'}, order...)
 }
 
-// identify() returns the writer, number and side (debit or credit) of the record that was sent with a value. It returns false
+// identify returns the writer, number and side (debit or credit) of the record that was sent with a value. It returns false
 // if the value is not from Value or EntryValue.
 func identify(value []byte) (record, bool) {
 	one := record{}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// The type near has the partition, records, offsets and readers that a violation concerns. explain() says what happened
+// near has the partition, records, offsets and readers that a violation concerns. explain says what happened
 // to them.
 type near struct {
 	place   *partition
@@ -17,7 +17,7 @@ type near struct {
 	spot *spot // nil: the report does not combine this violation with others
 }
 
-// The type spot combines violations of one kind that are close together. Usually this means that their offsets are close.
+// spot combines violations of one kind that are close together. Usually this means that their offsets are close.
 // Violations that concern orders (records of a topic with the content Orders) are close if the order numbers are close.
 // Outdated keys of a compacted topic are close if the same reading has found them. So first and last are offsets, order numbers, or
 // the times at which readings began. The report describes only the first violation of a spot. Finding.More counts the other violations.
@@ -31,7 +31,7 @@ const spotDistance = 20
 
 func spotAt(offset int64) *spot { return &spot{offset, offset, "offset"} }
 
-// extend() returns whether another violation belongs to the same spot. If it does, the spot grows to include this violation.
+// extend returns whether another violation belongs to the same spot. If it does, the spot grows to include this violation.
 func (n *near) extend(other near) bool {
 	if n.spot == nil || other.spot == nil || other.spot.first < n.spot.first-spotDistance || other.spot.first > n.spot.last+spotDistance {
 		return false
@@ -55,7 +55,7 @@ func (c *checker) explainAll() {
 	slices.SortStableFunc(c.found.Witnesses, func(a, b Finding) int { return slices.Index(Kinds, a.Kind) - slices.Index(Kinds, b.Kind) })
 }
 
-// explain() says what happened to the records of a violation, and to the neighbouring records. It also names the fault that
+// explain says what happened to the records of a violation, and to the neighbouring records. It also names the fault that
 // may have caused the violation.
 func (c *checker) explain(f *Finding, entries map[record][]string) {
 	p := f.near.place
@@ -98,12 +98,12 @@ func (c *checker) explain(f *Finding, entries map[record][]string) {
 	}
 }
 
-// story() describes a fault.
+// story describes a fault.
 func (e *event) story() string { return fmt.Sprintf("%s at %s, %s", e.Fault, e.At, e.Text) }
 
 func (s seconds) String() string { return fmt.Sprintf("%.4f s", time.Duration(s).Seconds()) }
 
-// story() says what happened to a record.
+// story says what happened to a record.
 func (c *checker) story(one record) string {
 	w, s := c.sendOf(one)
 	if s == nil {
@@ -129,7 +129,7 @@ func (c *checker) story(one record) string {
 	return fmt.Sprintf("%s, answered at %s", text, s.done.seconds())
 }
 
-// story() says what a member of a group did with a partition.
+// story says what a member of a group did with a partition.
 func (r *reader) story() string {
 	text := fmt.Sprintf("%s got the partition at %s and began at offset %d", r.Client, r.begun, r.From)
 	if r.commitAt > 0 {
@@ -153,7 +153,7 @@ func (c *checker) faultsAround(at time.Duration) (before, after *event) {
 	return before, after
 }
 
-// entries() returns the offsets of debits and credits, for each order that a witness names.
+// entries returns the offsets of debits and credits, for each order that a witness names.
 func (c *checker) entries() map[record][]string {
 	wanted := make(map[record][]string)
 	for _, f := range c.found.Witnesses {

@@ -21,7 +21,7 @@ const (
 	exitUnsupported = 64
 )
 
-// The type cluster carries out faults on processes. Its nodes are numbered from 1.
+// cluster carries out faults on processes. Its nodes are numbered from 1.
 type cluster struct{ nodes []*node }
 
 type node struct {
@@ -67,7 +67,7 @@ func (c *cluster) close() {
 
 var errUnsupported = errors.New("kafkanodes does not have this fault")
 
-// act() carries out a fault. It returns when the fault has taken effect.
+// act carries out a fault. It returns when the fault has taken effect.
 func (n *node) act(ctx context.Context, fault string) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,7 +94,7 @@ func (n *node) act(ctx context.Context, fault string) (err error) {
 	return errUnsupported
 }
 
-// terminate() sends SIGTERM. It ignores the exit code, because a JVM does not exit with 0 even after a clean stop.
+// terminate sends SIGTERM. It ignores the exit code, because a JVM does not exit with 0 even after a clean stop.
 func (n *node) terminate(ctx context.Context) error {
 	if err := syscall.Kill(n.process.PID(), syscall.SIGTERM); err != nil {
 		return err
@@ -107,7 +107,7 @@ func (n *node) terminate(ctx context.Context) error {
 	}
 }
 
-// listen() accepts requests on a Unix socket until the process ends. A request is a line such as "kill 2". The answer has an exit code
+// listen accepts requests on a Unix socket until the process ends. A request is a line such as "kill 2". The answer has an exit code
 // and, if the fault failed, the reason.
 func (c *cluster) listen(ctx context.Context, socket string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", socket)
@@ -147,7 +147,7 @@ func (c *cluster) answer(ctx context.Context, words []string) string {
 	return "0"
 }
 
-// request() passes a fault to the process that listens on a socket, and returns the exit code.
+// request passes a fault to the process that listens on a socket, and returns the exit code.
 func request(socket string, words []string) (code int, err error) {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {

@@ -48,7 +48,7 @@ func main() {
 	os.Exit(code)
 }
 
-// run() starts the nodes, and returns the exit code of the command.
+// run starts the nodes, and returns the exit code of the command.
 func run(ctx context.Context, count int, command []string) (code int, err error) {
 	if len(command) == 0 || count < 1 {
 		return exitFailed, errors.New("want a command, and at least one node; for example: kafkanodes troupe chaos")

@@ -60,7 +60,7 @@ func startBatchSenders(ctx context.Context, s *system, w workload) (*batchSender
 	return all, nil
 }
 
-// connect() opens a connection. Like every Kafka client, it begins with an ApiVersions request.
+// connect opens a connection. Like every Kafka client, it begins with an ApiVersions request.
 func connect(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -98,7 +98,7 @@ func produceRequest(topic string, batch []byte) (request, partition []byte) {
 	return request, request[at : at+4]
 }
 
-// send() sends n batches and waits for their acknowledgements. It returns the first error.
+// send sends n batches and waits for their acknowledgements. It returns the first error.
 func (all *batchSenders) send(ctx context.Context, n int64) error {
 	stop := context.AfterFunc(ctx, all.close) // ends all reads and writes
 	defer stop()
@@ -200,7 +200,7 @@ func sendBatches(ctx context.Context, s *system, w workload) (run, error) {
 	return r, err
 }
 
-// sampleBatches calls sendBatches(). It returns the rate of records and the CPU time of the brokers.
+// sampleBatches calls sendBatches. It returns the rate of records and the CPU time of the brokers.
 func sampleBatches(ctx context.Context, _ client, s *system, w workload) (sample, error) {
 	r, err := sendBatches(ctx, s, w)
 	if err != nil {
@@ -209,7 +209,7 @@ func sampleBatches(ctx context.Context, _ client, s *system, w workload) (sample
 	return sample{map[quantity]float64{produceRate: r.perSecond(), produceCPU: r.cpuPerMB(), produceCPUBatch: r.cpuPerBatch()}, r.cost.Disturbance()}, nil
 }
 
-// The type fetcher reads the first partition of a topic. It looks only at the headers of the batches, so it needs little
+// fetcher reads the first partition of a topic. It looks only at the headers of the batches, so it needs little
 // CPU time.
 type fetcher struct {
 	conn   net.Conn
@@ -229,7 +229,7 @@ func newFetcher(ctx context.Context, address, topic string) (*fetcher, error) {
 
 func (f *fetcher) close() { _ = f.conn.Close() } // the records are no longer needed
 
-// fetch() reads up to 1 MiB of records, and returns the number of bytes. It returns an error if there are no more records.
+// fetch reads up to 1 MiB of records, and returns the number of bytes. It returns an error if there are no more records.
 func (f *fetcher) fetch() (bytes int, err error) {
 	if _, err := f.conn.Write(fetchRequest(f.topic, f.next)); err != nil {
 		return 0, err

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The type franz is the Kafka client franz-go.
+// franz is the Kafka client franz-go.
 type franz struct{}
 
 func newFranz(addresses []string, options ...kgo.Opt) (*kgo.Client, error) {
@@ -18,7 +18,7 @@ func (f franz) newProducer(ctx context.Context, s *system, w workload) (producer
 	return f.start(ctx, s, w)
 }
 
-// start() starts a producer with additional options.
+// start starts a producer with additional options.
 func (franz) start(ctx context.Context, s *system, w workload, more ...kgo.Opt) (*franzProducer, error) {
 	p := &franzProducer{}
 	options := []kgo.Opt{
@@ -68,7 +68,7 @@ func (f franz) newConsumer(s *system, w workload, fromEnd bool) (consumer, error
 	return f.consume(s, w, fromEnd)
 }
 
-// consume() starts a consumer with additional options.
+// consume starts a consumer with additional options.
 func (franz) consume(s *system, w workload, fromEnd bool, more ...kgo.Opt) (consumer, error) {
 	begin := kgo.NewOffset().AtStart()
 	if fromEnd {

@@ -19,7 +19,7 @@ import (
 
 const librdkafkaName = "librdkafka"
 
-// The type librdkafka is the client library that confluent-kafka for Python uses. A Python process receives the records as lines of
+// librdkafka is the client library that confluent-kafka for Python uses. A Python process receives the records as lines of
 // text, and sends them to the brokers. The process does not consume.
 type librdkafka struct{ python, script string }
 

@@ -8,7 +8,7 @@ import (
 	troupe "github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type native is Troupe's own client.
+// native is Troupe's own client.
 type native struct{}
 
 func (native) newProducer(ctx context.Context, s *system, w workload) (producer, error) {

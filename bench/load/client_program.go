@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type program is a program that runs a load with a client library of another language. Its arguments are the address
+// program is a program that runs a load with a client library of another language. Its arguments are the address
 // of a broker, the topic, the number of partitions, and the size of a value. Each line of its standard input is a
 // command. The program answers each command with the line "done":
 //
@@ -53,7 +53,7 @@ func runTool(ctx context.Context, name string, args ...string) error {
 	return nil
 }
 
-// sample() measures the CPU time that the program needs to produce and consume records. Before each measurement, the program
+// sample measures the CPU time that the program needs to produce and consume records. Before each measurement, the program
 // runs the same command once, so that a JVM can compile its code.
 func (p program) sample(ctx context.Context, _ client, s *system, w workload) (sample, error) {
 	if err := createTopic(ctx, s, w); err != nil {
@@ -125,7 +125,7 @@ func (r *runningProgram) do(command string, records int64) error {
 	return nil
 }
 
-// measure() runs a command the given number of times, and returns the cost. The result has only the CPU time of the client program, and
+// measure runs a command the given number of times, and returns the cost. The result has only the CPU time of the client program, and
 // not that of the brokers.
 func (r *runningProgram) measure(s *system, w workload, command string, records int64, times int) (run, error) {
 	cost, err := measureCost([]int{r.cmd.Process.Pid}, s.pids(), func() error {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The type transacting is franz-go with transactions. Its producers commit at a fixed interval, and whenever they flush.
+// transacting is franz-go with transactions. Its producers commit at a fixed interval, and whenever they flush.
 type transacting struct {
 	interval    time.Duration // time between two commits; 0 if producers commit only when they flush
 	uncommitted bool          // whether consumers use read_uncommitted instead of read_committed
@@ -36,7 +36,7 @@ type transactingProducer struct {
 	*franzProducer
 	interval time.Duration
 	begun    time.Time // start of the open transaction; zero if none is open
-	failed   error     // errors of earlier commits; the next flush() returns these errors
+	failed   error     // errors of earlier commits; the next flush returns these errors
 }
 
 func (p *transactingProducer) produce(ctx context.Context, value []byte, done func(error)) {
@@ -67,7 +67,7 @@ func (p *transactingProducer) commit(ctx context.Context) error {
 	return errors.Join(p.client.Flush(ctx), p.client.EndTransaction(ctx, kgo.TryCommit))
 }
 
-// The type thrice is franz-go with producers that send each record three times, and wait for each answer. The scenario
+// thrice is franz-go with producers that send each record three times, and wait for each answer. The scenario
 // "transactions" compares these producers with transactions of one record, because such a transaction also needs three log writes.
 type thrice struct{ franz }
 

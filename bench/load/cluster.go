@@ -55,7 +55,7 @@ func measurePartitions(ctx context.Context, b *bench) (found []figure, err error
 	return found, nil
 }
 
-// throughput() starts a cluster, and returns the result of produceOn for it.
+// throughput starts a cluster, and returns the result of produceOn for it.
 func throughput(ctx context.Context, b *bench, brokers int, name string, w workload, durable bool) (f figure, err error) {
 	err = b.withCluster(ctx, brokers, func(c *testbed.Cluster) error {
 		f, err = produceOn(ctx, c, name, w, durable)
@@ -159,7 +159,7 @@ func awaitWhole(ctx context.Context, c *testbed.Cluster, topic string) error {
 	return awaitReport(ctx, c.Members, topic, "all replicas in sync", func(v *testbed.View) bool { return v.Whole(len(c.Members)) })
 }
 
-// awaitReport waits until each member reports a state for which holds() returns true. The parameter "what" describes this
+// awaitReport waits until each member reports a state for which holds returns true. The parameter "what" describes this
 // state for the error message.
 func awaitReport(ctx context.Context, members []*testbed.Member, topic, what string, holds func(*testbed.View) bool) error {
 	for _, m := range members {

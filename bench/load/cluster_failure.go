@@ -185,7 +185,7 @@ func measureCatchUp(ctx context.Context, b *bench) (found []figure, err error) {
 	return found, err
 }
 
-// ackLatency produces 500 records per second while action() runs. It returns the times from sending to acknowledgement.
+// ackLatency produces 500 records per second while action runs. It returns the times from sending to acknowledgement.
 func ackLatency(ctx context.Context, c *testbed.Cluster, w workload, action func() error) (measure.Quantiles, error) {
 	load, err := chaos.StartLoad(ctx, chaos.LoadConfig{
 		Addresses: c.Addresses(), Topic: w.topic, Partitions: w.partitions, Libraries: []chaos.Library{chaos.Native{}}, Rate: 500, Size: w.valueBytes,

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/measure"
 )
 
-// The type comparison runs one workload on several systems in turns, and compares some quantities. These rules make it fair:
+// comparison runs one workload on several systems in turns, and compares some quantities. These rules make it fair:
 //
 //   - All systems have the same workload, file system and durability. They also have the same client, except where the comparison
 //     is about clients, the native listener or transactions. Where three replicas are compared with one, they get a third of the records.
@@ -35,7 +35,7 @@ type comparison struct {
 	warm       bool // whether each system first runs the workload unmeasured, so that a JVM can compile its code
 }
 
-// The type side is one of the systems in a comparison.
+// side is one of the systems in a comparison.
 type side struct {
 	name   string
 	client client
@@ -43,7 +43,7 @@ type side struct {
 	run    func(ctx context.Context, c client, s *system, w workload) (sample, error) // if not nil, called instead of comparison.measure
 }
 
-// The type quantity is what a comparison measures.
+// quantity is what a comparison measures.
 type quantity struct {
 	name   string
 	higher bool // whether higher values are better
@@ -67,13 +67,13 @@ var (
 	addedP99        = quantity{"time to consumer, p99, relative to a run without the other consumer", false}
 )
 
-// The type sample holds the quantities of one run.
+// sample holds the quantities of one run.
 type sample struct {
 	values      map[quantity]float64
 	disturbance string // why the run is unreliable, or ""
 }
 
-// sampleProduce calls produce(). It returns the rate of records and the CPU time of the brokers.
+// sampleProduce calls produce. It returns the rate of records and the CPU time of the brokers.
 func sampleProduce(ctx context.Context, c client, s *system, w workload) (sample, error) {
 	r, err := produce(ctx, c, s, w)
 	if err != nil {
@@ -86,7 +86,7 @@ func sampleProduce(ctx context.Context, c client, s *system, w workload) (sample
 	return sample{values, r.cost.Disturbance()}, nil
 }
 
-// sampleProduceAndConsume calls produce() and then consume(). For each of the two steps, it returns the rate and the CPU time.
+// sampleProduceAndConsume calls produce and then consume. For each of the two steps, it returns the rate and the CPU time.
 // It also returns the memory of the brokers at the end.
 func sampleProduceAndConsume(ctx context.Context, c client, s *system, w workload) (sample, error) {
 	all, err := sampleProduce(ctx, c, s, w)
@@ -110,7 +110,7 @@ func sampleProduceAndConsume(ctx context.Context, c client, s *system, w workloa
 	return all, nil
 }
 
-// sampleLatency calls latency(). It returns the times until a record is acknowledged and until the consumer has it.
+// sampleLatency calls latency. It returns the times until a record is acknowledged and until the consumer has it.
 func sampleLatency(ctx context.Context, c client, s *system, w workload) (sample, error) {
 	l, err := latency(ctx, c, s, w)
 	if err != nil {
@@ -122,14 +122,14 @@ func sampleLatency(ctx context.Context, c client, s *system, w workload) (sample
 	}, l.cost.Disturbance()}, nil
 }
 
-// sampleSilence calls silence(), which kills a broker. It returns the longest time without an acknowledgement. It
+// sampleSilence calls silence, which kills a broker. It returns the longest time without an acknowledgement. It
 // cannot detect that other processes disturbed the run, because the CPU time of a killed broker is unknown.
 func sampleSilence(ctx context.Context, _ client, s *system, w workload) (sample, error) {
 	d, err := silence(ctx, s, w)
 	return sample{values: map[quantity]float64{longestGap: millis(d)}}, err
 }
 
-// measureCost calls work(), and returns its cost. The parameters "brokers" and "helpers" are process ids. Cost.Broker is the CPU time of the
+// measureCost calls work, and returns its cost. The parameters "brokers" and "helpers" are process ids. Cost.Broker is the CPU time of the
 // brokers. The CPU time of the helpers is not part of the cost, and does not count as a disturbance of the run.
 func measureCost(brokers, helpers []int, work func() error) (measure.Cost, error) {
 	all, allErr := measure.Start(slices.Concat(brokers, helpers)...)
@@ -146,7 +146,7 @@ func measureCost(brokers, helpers []int, work func() error) (measure.Cost, error
 	return cost, errors.Join(err, allErr)
 }
 
-// comparisonScenario returns a scenario that runs comparisons. prepare() returns the comparisons, and builds the programs for them.
+// comparisonScenario returns a scenario that runs comparisons. prepare returns the comparisons, and builds the programs for them.
 func comparisonScenario(s scenario, rounds int, prepare func(ctx context.Context, b *bench) ([]comparison, error)) scenario {
 	c := &comparer{rounds: rounds}
 	s.flags = c.flags
@@ -160,7 +160,7 @@ func comparisonScenario(s scenario, rounds int, prepare func(ctx context.Context
 	return s
 }
 
-// The type comparer runs comparisons.
+// comparer runs comparisons.
 type comparer struct {
 	rounds int // requested number of undisturbed rounds of each comparison
 	scale  float64
@@ -193,7 +193,7 @@ func (c *comparer) run(ctx context.Context, progress io.Writer, all []comparison
 	return found, nil
 }
 
-// The type round has the samples of one run on each system.
+// round has the samples of one run on each system.
 type round struct {
 	base  sample
 	tests []sample
@@ -207,7 +207,7 @@ func (r round) disturbance() string {
 	return why
 }
 
-// compare() runs rounds until it has the requested number of undisturbed ones. It runs at most three times the
+// compare runs rounds until it has the requested number of undisturbed ones. It runs at most three times the
 // requested number of rounds.
 func (c *comparer) compare(ctx context.Context, progress io.Writer, one comparison) (ratios, error) {
 	var calm, all []round
@@ -234,7 +234,7 @@ func (c *comparer) compare(ctx context.Context, progress io.Writer, one comparis
 	return one.ratios(calm, all, c.rounds), nil
 }
 
-// round() runs the workload once on each system, in the order of the comparison or in the opposite order.
+// round runs the workload once on each system, in the order of the comparison or in the opposite order.
 func (c comparison) round(ctx context.Context, backwards bool) (round, error) {
 	sides := append([]side{c.base}, c.tests...)
 	samples := make([]sample, len(sides))

@@ -53,14 +53,14 @@ func mirrorComparisons(built builds, jars string) (all []comparison) {
 	return all
 }
 
-// The type mirror copies a topic with MirrorMaker 2 between the measured system and another one.
+// mirror copies a topic with MirrorMaker 2 between the measured system and another one.
 type mirror struct {
 	into       bool // whether the measured system is the target, and not the source
 	startOther starter
 	jars, work string
 }
 
-// sample() fills a topic and copies it. The measurement begins with the first record in the target, so it leaves out the start of
+// sample fills a topic and copies it. The measurement begins with the first record in the target, so it leaves out the start of
 // MirrorMaker.
 func (m mirror) sample(ctx context.Context, c client, s *system, w workload) (sample, error) {
 	other, err := m.startOther(ctx)

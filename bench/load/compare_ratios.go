@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type ratio compares one quantity of two systems of a comparison, over all rounds.
+// ratio compares one quantity of two systems of a comparison, over all rounds.
 type ratio struct {
 	Load     string         `json:"load"`
 	Quantity string         `json:"quantity"`
@@ -28,7 +28,7 @@ type ratio struct {
 // ratios are the report of a comparison.
 type ratios []ratio
 
-// ratios() calculates the result from the undisturbed rounds. If all rounds were disturbed, it uses them all.
+// ratios calculates the result from the undisturbed rounds. If all rounds were disturbed, it uses them all.
 func (c comparison) ratios(calm, all []round, wanted int) (found ratios) {
 	leftOut, noisy := len(all)-len(calm), len(calm) < wanted
 	if len(calm) == 0 {
@@ -56,7 +56,7 @@ func (c comparison) ratios(calm, all []round, wanted int) (found ratios) {
 
 func (ratios) failure() error { return nil }
 
-// write() prints Markdown tables, which can be copied into a page. Successive comparisons of the same systems share a table.
+// write prints Markdown tables, which can be copied into a page. Successive comparisons of the same systems share a table.
 func (all ratios) write(w io.Writer) {
 	noisy, header, load := false, "", ""
 	for row := range all.rows() {
@@ -93,7 +93,7 @@ func (all ratios) write(w io.Writer) {
 	}
 }
 
-// rows() returns the ratios, grouped by the rows of the tables. A row shows one quantity of one comparison, with a ratio for
+// rows returns the ratios, grouped by the rows of the tables. A row shows one quantity of one comparison, with a ratio for
 // each system that is compared with the base.
 func (all ratios) rows() iter.Seq[ratios] {
 	return func(yield func(ratios) bool) {
@@ -109,7 +109,7 @@ func (all ratios) rows() iter.Seq[ratios] {
 	}
 }
 
-// header() returns the head of the table that a row belongs to.
+// header returns the head of the table that a row belongs to.
 func (all ratios) header() string {
 	titles, lines := fmt.Sprintf("| Load\t| Measured\t| %s\t", all[0].Base), "|---\t|---\t|---:\t"
 	for _, r := range all {
@@ -119,7 +119,7 @@ func (all ratios) header() string {
 	return titles + "| Better\t|\n" + lines + "|---\t|\n"
 }
 
-// number() formats a value with three significant digits, and with commas between thousands.
+// number formats a value with three significant digits, and with commas between thousands.
 func number(v float64) string {
 	if v == 0 {
 		return "0"

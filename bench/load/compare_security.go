@@ -23,7 +23,7 @@ const (
 
 // securityComparisons returns comparisons of a load with and without TLS, logins of other clients, and ACLs.
 func securityComparisons(troupe, work string, others crowd) []comparison {
-	// begin() returns a function. This function starts a broker with the given flags, and then calls prepare().
+	// begin returns a function. This function starts a broker with the given flags, and then calls prepare.
 	begin := func(prepare func(ctx context.Context, s *securedSystem) error, flags ...string) starter {
 		return func(ctx context.Context) (*system, error) {
 			s, err := startSecured(ctx, troupe, work, flags...)

@@ -37,7 +37,7 @@ var (
 	shareCPU  = quantity{"broker CPU per 1,000 records processed, µs", false}
 )
 
-// The constant sharers is the number of members of the share group.
+// sharers is the number of members of the share group.
 const sharers = 100
 
 func sharesComparisons(built builds) (all []comparison) {
@@ -116,7 +116,7 @@ func shareFromStart(ctx context.Context, s *system, w workload) (id [16]byte, to
 	}
 }
 
-// The type sharer is a member of a share group, with its own connection. It accepts each record that it gets. Each of its ShareFetch
+// sharer is a member of a share group, with its own connection. It accepts each record that it gets. Each of its ShareFetch
 // requests acknowledges the records of the previous answer, and asks for more records.
 type sharer struct {
 	conn   net.Conn
@@ -153,7 +153,7 @@ func joinShares(ctx context.Context, address, group string, topic [16]byte, part
 	return m, nil
 }
 
-// ask() sends a request and reads the answer. It returns an error if the header of the answer has tagged fields.
+// ask sends a request and reads the answer. It returns an error if the header of the answer has tagged fields.
 func (m *sharer) ask(q kmsg.Request, answer kmsg.Response) (err error) {
 	if _, err := m.conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, q, 0)); err != nil {
 		return err
@@ -203,7 +203,7 @@ func processAll(ctx context.Context, members []*sharer, total int64) error {
 	return err
 }
 
-// process() accepts the records of the previous answer, and fetches more. It returns how many records it has accepted.
+// process accepts the records of the previous answer, and fetches more. It returns how many records it has accepted.
 func (m *sharer) process() (accepted int64, err error) {
 	q := m.fetch
 	for _, t := range q.Topics {

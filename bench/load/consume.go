@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// consumePasses is the number of times that consume() reads the whole topic. A single pass would be so short that the time to open the
+// consumePasses is the number of times that consume reads the whole topic. A single pass would be so short that the time to open the
 // connections would change the result.
 const consumePasses = 4
 
-// consume() measures how fast all records of the topic are read. It reads them consumePasses times, each time with a new
+// consume measures how fast all records of the topic are read. It reads them consumePasses times, each time with a new
 // consumer.
 func consume(ctx context.Context, c client, s *system, w workload) (run, error) {
 	var records int64

@@ -111,7 +111,7 @@ func (f *failoverFlags) libraries() (libraries []chaos.Library, err error) {
 	return libraries, nil
 }
 
-// The type failover is a running failover scenario.
+// failover is a running failover scenario.
 type failover struct {
 	*chaos.Stage
 	flags     *failoverFlags

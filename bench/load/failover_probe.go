@@ -21,7 +21,7 @@ const (
 	probeTopic    = "probed"
 )
 
-// probe() returns, for each partition that a paused broker led, the time until the partition has acknowledged a record.
+// probe returns, for each partition that a paused broker led, the time until the partition has acknowledged a record.
 func (f *failover) probe(ctx context.Context, victim *testbed.Member) ([]time.Duration, error) {
 	begun := time.Now()
 	others := slices.DeleteFunc(slices.Clone(f.Cluster.Members), func(m *testbed.Member) bool { return m == victim })

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// strike() waits until all replicas are in sync, and makes a broker fail. It measures the silence of each partition that the
+// strike waits until all replicas are in sync, and makes a broker fail. It measures the silence of each partition that the
 // broker led: the longest time in which no record was acknowledged.
 func (f *failover) strike(ctx context.Context, number int) error {
 	if err := f.awaitPreferredLeaders(ctx); err != nil {
@@ -50,13 +50,13 @@ func (f *failover) awaitPreferredLeaders(ctx context.Context) error {
 	if err := f.Observer.AwaitWhole(ctx, failoverPatience); err != nil {
 		return err
 	}
-	// A failed election does not matter, because victim() looks at the current leaders and not at the preferred ones.
+	// A failed election does not matter, because victim looks at the current leaders and not at the preferred ones.
 	_ = f.Observer.AwaitPreferred(ctx, f.Cluster.Addresses(), 2*time.Second)
 	return nil
 }
 
-// perform() makes the victim fail. It waits until all clients have written to the partitions that the victim led. Then it restarts or resumes
-// the victim. With faultAll, all brokers fail, and perform() restarts them before it waits.
+// perform makes the victim fail. It waits until all clients have written to the partitions that the victim led. Then it restarts or resumes
+// the victim. With faultAll, all brokers fail, and perform restarts them before it waits.
 func (f *failover) perform(ctx context.Context, victim *testbed.Member, led []int32, begun time.Duration) error {
 	switch f.flags.fault {
 	case faultStop:
@@ -85,7 +85,7 @@ func (f *failover) perform(ctx context.Context, victim *testbed.Member, led []in
 	return victim.Start(ctx)
 }
 
-// pause() suspends a broker with SIGSTOP, so its connections stay open. It resumes the broker once the clients can write again.
+// pause suspends a broker with SIGSTOP, so its connections stay open. It resumes the broker once the clients can write again.
 func (f *failover) pause(ctx context.Context, victim *testbed.Member, led []int32, begun time.Duration) error {
 	if err := victim.Process().Pause(); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (f *failover) pause(ctx context.Context, victim *testbed.Member, led []int3
 	return victim.Process().Resume()
 }
 
-// victim() selects the broker that fails.
+// victim selects the broker that fails.
 func (f *failover) victim(ctx context.Context) (*testbed.Member, error) {
 	if f.flags.fault == faultTerm {
 		f.restarts++
@@ -136,7 +136,7 @@ func (f *failover) leaderExcept(one *testbed.Member) *testbed.Member {
 	return others[max(i, 0)]
 }
 
-// measure() stores the silences of all partitions that the victim led, and prints the longest one for each client library.
+// measure stores the silences of all partitions that the victim led, and prints the longest one for each client library.
 func (f *failover) measure(number int, victim *testbed.Member, led []int32, begun, until time.Duration) {
 	var longest []string
 	for _, library := range f.libraries {

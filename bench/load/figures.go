@@ -13,14 +13,14 @@ import (
 	"github.com/troupe-mq/troupe/bench/measure"
 )
 
-// The type measurement is a part of a scenario. It starts its own brokers and returns some figures.
+// measurement is a part of a scenario. It starts its own brokers and returns some figures.
 type measurement struct {
 	name string // the flag --only selects measurements by this name
 	help string
 	take func(ctx context.Context, b *bench) ([]figure, error)
 }
 
-// The type figure is a measured value.
+// figure is a measured value.
 type figure struct {
 	Name  string  `json:"name"`
 	Value float64 `json:"value"`
@@ -28,7 +28,7 @@ type figure struct {
 	Note  string  `json:"note,omitempty"`
 }
 
-// The type figures is the report of a scenario that takes one measurement after the other.
+// figures is the report of a scenario that takes one measurement after the other.
 type figures []figure
 
 func (all figures) write(w io.Writer) {
@@ -80,13 +80,13 @@ func medianOf(name string, took []time.Duration) figure {
 	return figure{Name: name, Value: millis(q.P50), Unit: "ms", Note: fmt.Sprintf("median of %d; largest %s", q.N, short(q.Max))}
 }
 
-// millis() returns a duration as the value of a figure in ms.
+// millis returns a duration as the value of a figure in ms.
 func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// micros() returns a duration in µs.
+// micros returns a duration in µs.
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 
-// short() formats a duration for a report, with only a few digits.
+// short formats a duration for a report, with only a few digits.
 func short(d time.Duration) string {
 	switch {
 	case d >= 10*time.Second:

@@ -34,7 +34,7 @@ const (
 	groupName  = "load"
 )
 
-// withClients calls measure() with clients that are connected to a new cluster.
+// withClients calls measure with clients that are connected to a new cluster.
 func (b *bench) withClients(ctx context.Context, brokers, clients int, measure func(c *testbed.Cluster, clients []*kgo.Client) error) error {
 	return b.withCluster(ctx, brokers, func(c *testbed.Cluster) error {
 		all := make([]*kgo.Client, clients)
@@ -49,7 +49,7 @@ func (b *bench) withClients(ctx context.Context, brokers, clients int, measure f
 	})
 }
 
-// concurrently() calls do() with the numbers 0, 1, 2, ... as long as wanted() returns true for the number. It uses 16
+// concurrently calls do with the numbers 0, 1, 2, ... as long as wanted returns true for the number. It uses 16
 // goroutines for each client. A goroutine ends after its first error.
 func concurrently(clients []*kgo.Client, wanted func(n int) bool, do func(client *kgo.Client, n int) error) error {
 	var next atomic.Int64
@@ -66,7 +66,7 @@ func concurrently(clients []*kgo.Client, wanted func(n int) bool, do func(client
 	return errors.Join(errs...)
 }
 
-// below() returns a condition for concurrently() that is true for the numbers from 0 to times-1.
+// below returns a condition for concurrently that is true for the numbers from 0 to times-1.
 func below(times int) func(n int) bool { return func(n int) bool { return n < times } }
 
 // groupsOfOnePartition returns names of groups that one broker coordinates: all belong to partition 0 of the offsets topic.

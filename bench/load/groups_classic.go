@@ -80,7 +80,7 @@ func (m *classicMember) rejoin(ctx context.Context, round int) error {
 	return kerr.ErrorForCode(reply.ErrorCode)
 }
 
-// join() sends a JoinGroup request. The member's metadata changes with each round, so the coordinator starts a rebalance.
+// join sends a JoinGroup request. The member's metadata changes with each round, so the coordinator starts a rebalance.
 func (m *classicMember) join(ctx context.Context, round int) (*kmsg.JoinGroupResponse, error) {
 	q := kmsg.NewPtrJoinGroupRequest()
 	q.Group, q.SessionTimeoutMillis, q.RebalanceTimeoutMillis, q.ProtocolType = groupName, 30_000, 30_000, "load"

@@ -67,7 +67,7 @@ type consumerGroup struct {
 	lastError  atomic.Value
 }
 
-// run() sends the heartbeats of a member, and accepts every assignment.
+// run sends the heartbeats of a member, and accepts every assignment.
 func (g *consumerGroup) run(ctx context.Context, client *kgo.Client, n int) {
 	var id [16]byte
 	binary.BigEndian.PutUint64(id[8:], uint64(n)+1)
@@ -98,7 +98,7 @@ func (g *consumerGroup) run(ctx context.Context, client *kgo.Client, n int) {
 	}
 }
 
-// accept() returns the number of partitions in an assignment, and these partitions in the form for the next heartbeat.
+// accept returns the number of partitions in an assignment, and these partitions in the form for the next heartbeat.
 func accept(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (count int, owned []kmsg.ConsumerGroupHeartbeatRequestTopic) {
 	owned = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, t := range a.Topics {
@@ -110,7 +110,7 @@ func accept(a *kmsg.ConsumerGroupHeartbeatResponseAssignment) (count int, owned 
 	return count, owned
 }
 
-// count() updates g.assigned after a member got a new assignment. before and now are the numbers of partitions in the
+// count updates g.assigned after a member got a new assignment. before and now are the numbers of partitions in the
 // member's previous assignment and in the new one.
 func (g *consumerGroup) count(before, now int) {
 	switch {

@@ -26,7 +26,7 @@ func createConsumed(ctx context.Context, client *kgo.Client, partitions int32, r
 	return consumedTopic{reply.ID}, err
 }
 
-// commit() commits the same offset for each of the partitions 0 to partitions-1. The client is not a member of the group.
+// commit commits the same offset for each of the partitions 0 to partitions-1. The client is not a member of the group.
 func (t consumedTopic) commit(ctx context.Context, client *kgo.Client, group string, partitions int, offset int64) error {
 	q := kmsg.NewPtrOffsetCommitRequest()
 	q.Group, q.Generation = group, -1

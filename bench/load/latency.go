@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/measure"
 )
 
-// The type latencies holds the latencies of records that were sent at a fixed rate. Each latency starts at the intended send time of the
+// latencies holds the latencies of records that were sent at a fixed rate. Each latency starts at the intended send time of the
 // record, and not at the real one. So if a slow broker delays the sending, the latency includes this delay.
 type latencies struct {
 	acknowledged measure.Quantiles // until the producer got the acknowledgement
@@ -27,7 +27,7 @@ const (
 	latencyBytes = 9 // smallest size of a value
 )
 
-// latency() sends w.rate records per second for w.duration, whether the brokers answer or not. Before that, it sends records for a second
+// latency sends w.rate records per second for w.duration, whether the brokers answer or not. Before that, it sends records for a second
 // to warm up.
 func latency(ctx context.Context, c client, s *system, w workload) (*latencies, error) {
 	if err := createTopic(ctx, s, w); err != nil {
@@ -58,7 +58,7 @@ func latency(ctx context.Context, c client, s *system, w workload) (*latencies, 
 	return &latencies{measure.NewQuantiles(acknowledged), measure.NewQuantiles(consumed), cost}, err
 }
 
-// offer() sends n records at w.rate. For each record, it returns the time from the intended send time to the
+// offer sends n records at w.rate. For each record, it returns the time from the intended send time to the
 // acknowledgement.
 func offer(ctx context.Context, p producer, w workload, n int, begun time.Time, counted bool) (took []time.Duration, err error) {
 	var mu sync.Mutex
@@ -115,7 +115,7 @@ func startReader(ctx context.Context, c client, s *system, w workload, want int,
 	return r, nil
 }
 
-// wait() returns the time from the intended send time to the arrival at the consumer, for each record. It returns an error if records are
+// wait returns the time from the intended send time to the arrival at the consumer, for each record. It returns an error if records are
 // still missing after the time d.
 func (r *latencyReader) wait(d time.Duration) ([]time.Duration, error) {
 	select {

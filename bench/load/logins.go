@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type crowd describes clients that connect, log in with SCRAM and disconnect. They run in a process of their own. If they shared
+// crowd describes clients that connect, log in with SCRAM and disconnect. They run in a process of their own. If they shared
 // a process with the measured client, their goroutines and their garbage collection would delay that client, whatever the broker does.
 type crowd struct {
 	perSecond int           // logins
@@ -28,7 +28,7 @@ type crowd struct {
 	idle bool
 }
 
-// start() starts the clients, and returns after their first login. Their process ends if a login fails or exceeds c.maxDelay.
+// start starts the clients, and returns after their first login. Their process ends if a login fails or exceeds c.maxDelay.
 func (c crowd) start(ctx context.Context, b *secured.Broker, encrypted bool) (*testbed.Process, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -73,7 +73,7 @@ func loginsCommand() *cobra.Command {
 	return cmd
 }
 
-// The type logins runs the clients that the type crowd describes. It is used in the process that crowd.start starts.
+// logins runs the clients that the type crowd describes. It is used in the process that crowd.start starts.
 type logins struct {
 	address   string
 	tls       *tls.Config // nil: no encryption
@@ -82,7 +82,7 @@ type logins struct {
 	maxDelay  time.Duration
 }
 
-// run() starts logins at a fixed rate, whether the broker answers or not. It returns the error of the first login that fails or exceeds
+// run starts logins at a fixed rate, whether the broker answers or not. It returns the error of the first login that fails or exceeds
 // l.maxDelay. So the measurement fails if the clients cannot keep up the rate.
 func (l *logins) run(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
@@ -100,7 +100,7 @@ func (l *logins) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// authenticate() opens a connection, authenticates, and closes the connection.
+// authenticate opens a connection, authenticates, and closes the connection.
 func (l *logins) authenticate(ctx context.Context) error {
 	dial := new(net.Dialer).DialContext
 	if l.tls != nil {
@@ -132,7 +132,7 @@ func (l *logins) authenticate(ctx context.Context) error {
 	return err
 }
 
-// ask() sends a request and returns its answer. The request must not have a flexible version.
+// ask sends a request and returns its answer. The request must not have a flexible version.
 func ask(c net.Conn, q kmsg.Request) (kmsg.Response, error) {
 	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, q, 1)); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The type machine describes the machine and the commit with which a figure was measured.
+// machine describes the machine and the commit with which a figure was measured.
 type machine struct {
 	CPU    string `json:"cpu"`
 	Cores  int    `json:"cores"`

@@ -139,7 +139,7 @@ func buildWithBugs(ctx context.Context, dir string) (string, error) {
 	return binary, nil
 }
 
-// hunt() runs troupe chaos with one bug until a run finds it, or until the time limit.
+// hunt runs troupe chaos with one bug until a run finds it, or until the time limit.
 func hunt(ctx context.Context, b *bench, bug plantedBug, duration, limit time.Duration) (mutantRun, error) {
 	begun, outcome := time.Now(), mutantRun{Bug: bug.name, Faults: bug.faults}
 	for outcome.Took < limit && !outcome.Found {
@@ -161,7 +161,7 @@ func hunt(ctx context.Context, b *bench, bug plantedBug, duration, limit time.Du
 	return outcome, nil
 }
 
-// witness() returns a violation that the bug has caused, or nil.
+// witness returns a violation that the bug has caused, or nil.
 func (bug *plantedBug) witness(result *chaos.Result) *history.Finding {
 	for i := range result.Witnesses {
 		if slices.Contains(bug.kinds, result.Witnesses[i].Kind) {

@@ -50,7 +50,7 @@ func (s *system) dropFromCache() error {
 	})
 }
 
-// The type lagging is franz-go with another consumer beside each producer. This consumer makes the broker read old records
+// lagging is franz-go with another consumer beside each producer. This consumer makes the broker read old records
 // from the disk.
 type lagging struct{ franz }
 
@@ -72,7 +72,7 @@ type laggingProducer struct {
 	other *oldReader
 }
 
-// flush() also returns an error if the other consumer has stopped, because the run must measure how this consumer delays new
+// flush also returns an error if the other consumer has stopped, because the run must measure how this consumer delays new
 // records.
 func (p laggingProducer) flush(ctx context.Context) error {
 	err := p.franzProducer.flush(ctx)

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// produce() sends w.records records as fast as the brokers accept them, and measures the time and the CPU time.
+// produce sends w.records records as fast as the brokers accept them, and measures the time and the CPU time.
 func produce(ctx context.Context, c client, s *system, w workload) (run, error) {
 	p, err := startProducers(ctx, c, s, w)
 	if err != nil {
@@ -22,7 +22,7 @@ func produce(ctx context.Context, c client, s *system, w workload) (run, error) 
 	return r, err
 }
 
-// The type producers holds the producers of a workload, ready to be measured.
+// producers holds the producers of a workload, ready to be measured.
 type producers struct {
 	each  []producer
 	value []byte
@@ -54,7 +54,7 @@ func startProducers(ctx context.Context, c client, s *system, w workload) (*prod
 // warmUp returns the number of records that startProducers sends.
 func warmUp(w workload) int64 { return w.records/20 + 1 }
 
-// send() sends n records and waits for their acknowledgements. It returns the first error.
+// send sends n records and waits for their acknowledgements. It returns the first error.
 func (p *producers) send(ctx context.Context, n int64) error {
 	var first atomic.Pointer[error]
 	done := func(err error) {

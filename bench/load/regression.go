@@ -36,7 +36,7 @@ func regressionScenario() scenario {
 	}
 }
 
-// The type regressed is the report of the scenario "regression". The scenario fails if a ratio is above the limit.
+// regressed is the report of the scenario "regression". The scenario fails if a ratio is above the limit.
 type regressed struct {
 	Ratios ratios `json:"ratios"`
 	limit  float64
@@ -108,7 +108,7 @@ func measureVersions(ctx context.Context, work, before, now string, warmUp, roun
 	return all, nil
 }
 
-// The type version is a broker of one version, with its clients.
+// version is a broker of one version, with its clients.
 type version struct {
 	*system
 	senders *batchSenders
@@ -148,7 +148,7 @@ func (v *version) close() {
 	v.system.close()
 }
 
-// sample() produces some records and consumes them several times.
+// sample produces some records and consumes them several times.
 func (v *version) sample(ctx context.Context) (sample, error) {
 	const batches, passes = 500, 10
 	begin := v.reader.next
@@ -172,7 +172,7 @@ func (v *version) sample(ctx context.Context) (sample, error) {
 	}}, err
 }
 
-// cpu() returns the CPU time of the broker while work() runs, in ns.
+// cpu returns the CPU time of the broker while work runs, in ns.
 func (v *version) cpu(work func() error) (float64, error) {
 	cost, err := measureCost(v.pids(), nil, work)
 	return float64(cost.Broker), err

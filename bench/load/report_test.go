@@ -134,7 +134,7 @@ func TestFiguresScenarioTakesOnlyMatchingMeasurements(t *testing.T) {
 }
 
 // Kafka stores the offsets of a group in the partition abs(groupId.hashCode()) % 50 of __consumer_offsets. The hash of
-// group-156 is negative, so the test also covers abs().
+// group-156 is negative, so the test also covers abs.
 func TestGroupsOfOnePartitionHaveOneCoordinator(t *testing.T) {
 	if got, want := groupsOfOnePartition(4), []string{"group-2", "group-51", "group-88", "group-156"}; !slices.Equal(got, want) {
 		t.Errorf("groups of partition 0 = %q, want %q", got, want)

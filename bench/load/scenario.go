@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type scenario is a command that measures or checks brokers.
+// scenario is a command that measures or checks brokers.
 type scenario struct {
 	name, short, long, example string
 
@@ -24,13 +24,13 @@ type scenario struct {
 	run   func(ctx context.Context, b *bench) (report, error)
 }
 
-// The type report is the result of a scenario. With --json, it is printed as the field "result" of a JSON document.
+// report is the result of a scenario. With --json, it is printed as the field "result" of a JSON document.
 type report interface {
 	write(w io.Writer) // prints a table whose cells end in tabs
 	failure() error    // returns an error if a figure is beyond its limit, or if a check has failed
 }
 
-// The type bench is the environment of a scenario.
+// bench is the environment of a scenario.
 type bench struct {
 	binary   string    // path of the binary troupe; "" until it is built
 	work     string    // temporary directory, removed at the end
@@ -65,7 +65,7 @@ func (s scenario) command() *cobra.Command {
 	return cmd
 }
 
-// troupe() returns the path of the binary, which it builds if none was given.
+// troupe returns the path of the binary, which it builds if none was given.
 func (b *bench) troupe(ctx context.Context) (string, error) {
 	var err error
 	b.binary, err = testbed.FindTroupe(ctx, b.binary, b.work)
@@ -81,7 +81,7 @@ func (b *bench) newCluster(ctx context.Context, brokers int) (cfg testbed.Cluste
 	return cfg, err
 }
 
-// withCluster starts a new cluster, and waits until the metadata log has all its voters. Then it calls measure(), and removes the cluster.
+// withCluster starts a new cluster, and waits until the metadata log has all its voters. Then it calls measure, and removes the cluster.
 func (b *bench) withCluster(ctx context.Context, brokers int, measure func(c *testbed.Cluster) error) error {
 	cfg, err := b.newCluster(ctx, brokers)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// securedSystem is a system with one broker, which serves clients with and without TLS. Clients connect without TLS until encrypt() is called.
+// securedSystem is a system with one broker, which serves clients with and without TLS. Clients connect without TLS until encrypt is called.
 type securedSystem struct {
 	*system
 	broker *secured.Broker
@@ -42,7 +42,7 @@ func startSecured(ctx context.Context, binary, work string, flags ...string) (*s
 	return s, nil
 }
 
-// trusting() returns the TLS configuration of a client that trusts the certificate authority in a PEM file.
+// trusting returns the TLS configuration of a client that trusts the certificate authority in a PEM file.
 func trusting(authority string) (*tls.Config, error) {
 	certificate, err := os.ReadFile(authority)
 	if err != nil {
@@ -54,7 +54,7 @@ func trusting(authority string) (*tls.Config, error) {
 	return config, nil
 }
 
-// encrypt() makes all clients use TLS.
+// encrypt makes all clients use TLS.
 func (s *securedSystem) encrypt() {
 	s.addresses, s.options = []string{s.broker.Address(secured.TLS)}, []kgo.Opt{kgo.DialTLSConfig(s.tls)}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/troupe-mq/troupe/bench/chaos"
 )
 
-// silencePatience limits how long silence() waits for acknowledgements from the partitions. It waits once before the kill, and once after it.
+// silencePatience limits how long silence waits for acknowledgements from the partitions. It waits once before the kill, and once after it.
 const silencePatience = 60 * time.Second
 
-// silence() kills the leader of the first partition under a load of w.rate records per second. It returns the longest time
+// silence kills the leader of the first partition under a load of w.rate records per second. It returns the longest time
 // without an acknowledged record in a partition that the killed broker led.
 func silence(ctx context.Context, s *system, w workload) (time.Duration, error) {
 	if err := createTopic(ctx, s, w); err != nil {

@@ -17,13 +17,13 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type system represents the brokers under load. Each broker is a process.
+// system represents the brokers under load. Each broker is a process.
 type system struct {
 	addresses []string  // addresses of all brokers for clients
 	options   []kgo.Opt // how franz-go connects, if the addresses need encryption
 	processes []*testbed.Process
 	configs   map[string]*string // topic configurations that give the wanted durability
-	data      string             // directory that close() removes, or ""
+	data      string             // directory that close removes, or ""
 
 	otherClients *testbed.Process // clients that run beside the measured ones, or nil
 }
@@ -51,12 +51,12 @@ func (s *system) otherPids() []int {
 	return []int{s.otherClients.PID()}
 }
 
-// dial() returns a client of the brokers.
+// dial returns a client of the brokers.
 func (s *system) dial(options ...kgo.Opt) (*kgo.Client, error) {
 	return newFranz(s.addresses, append(options, s.options...)...)
 }
 
-// close() kills all processes and removes the data of the brokers.
+// close kills all processes and removes the data of the brokers.
 func (s *system) close() {
 	if s.otherClients != nil {
 		s.otherClients.Kill()
@@ -67,7 +67,7 @@ func (s *system) close() {
 	os.RemoveAll(s.data) //nolint:errcheck // the parent directory is removed at the end of the run
 }
 
-// explain() adds the last log lines of the brokers to an error. If the process s.otherClients has ended, explain() returns an error even if
+// explain adds the last log lines of the brokers to an error. If the process s.otherClients has ended, explain returns an error even if
 // err is nil.
 func (s *system) explain(err error) error {
 	if s.otherClients != nil && !s.otherClients.Alive() {
@@ -84,7 +84,7 @@ func (s *system) explain(err error) error {
 	return err
 }
 
-// The type builds holds the broker programs that comparisons start. A program may be missing if no comparison needs it.
+// builds holds the broker programs that comparisons start. A program may be missing if no comparison needs it.
 type builds struct {
 	work   string // the systems create their data directories here
 	troupe string
@@ -103,7 +103,7 @@ func (b *bench) buildWithKafka(ctx context.Context) (builds, error) {
 	return builds{work: b.work, troupe: troupe, kafka: kafka}, err
 }
 
-// The type starter is a function that starts a system with empty data directories.
+// starter is a function that starts a system with empty data directories.
 type starter func(ctx context.Context) (*system, error)
 
 // troupeStarter returns a function that starts Troupe. The flags are for all brokers.

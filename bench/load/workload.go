@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/measure"
 )
 
-// The type workload describes the load that clients put on a topic. Producers wait for all in-sync replicas (acks=all)
+// workload describes the load that clients put on a topic. Producers wait for all in-sync replicas (acks=all)
 // and do not compress.
 type workload struct {
 	topic      string
@@ -33,14 +33,14 @@ func defaultWorkload() workload {
 	}
 }
 
-// The type client is a client library.
+// client is a client library.
 type client interface {
 	newProducer(ctx context.Context, s *system, w workload) (producer, error)
 	newConsumer(s *system, w workload, fromEnd bool) (consumer, error)
 }
 
 type producer interface {
-	// produce() passes a record to the client, and blocks while the client's buffer is full. The client calls done() once, on any
+	// produce passes a record to the client, and blocks while the client's buffer is full. The client calls done once, on any
 	// goroutine, when the record is acknowledged or has failed.
 	produce(ctx context.Context, value []byte, done func(error))
 	flush(ctx context.Context) error
@@ -49,12 +49,12 @@ type producer interface {
 }
 
 type consumer interface {
-	// poll() waits for records, and passes the value of each record to the given function.
+	// poll waits for records, and passes the value of each record to the given function.
 	poll(ctx context.Context, each func(value []byte)) error
 	close()
 }
 
-// The type run is the measured result of producing or consuming records.
+// run is the measured result of producing or consuming records.
 type run struct {
 	records   int64
 	batches   int64 // 0 if unknown
@@ -73,7 +73,7 @@ func (r run) cpuPerRecord() float64 { return micros(r.cost.Broker) / float64(r.r
 func (r run) cpuPerMB() float64     { return micros(r.cost.Broker) / r.megabytes }
 func (r run) cpuPerBatch() float64  { return micros(r.cost.Broker) / float64(r.batches) }
 
-// durability() names the point at which a record is acknowledged. A group fsync is one fsync for many batches.
+// durability names the point at which a record is acknowledged. A group fsync is one fsync for many batches.
 func durability(durable bool) string {
 	if durable {
 		return "group fsync"
@@ -81,7 +81,7 @@ func durability(durable bool) string {
 	return "page cache"
 }
 
-// records() returns the size of the records and the number of partitions, as a part of a comparison's name.
+// records returns the size of the records and the number of partitions, as a part of a comparison's name.
 func records(bytes int, partitions int32) string {
 	size, noun := fmt.Sprintf("%d B", bytes), "partitions"
 	if bytes >= 1000 {

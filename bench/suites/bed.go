@@ -20,7 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type bed runs the brokers for the tests. Clients connect to each broker through a proxy:
+// bed runs the brokers for the tests. Clients connect to each broker through a proxy:
 //
 //	test ──── proxy ──── broker
 //
@@ -64,7 +64,7 @@ var groupSettings = []string{
 // timeout.
 var classicSession = []string{"consumer.session.timeout.ms=6000", "consumer.heartbeat.interval.ms=500"}
 
-// start() starts the brokers.
+// start starts the brokers.
 func (b *bed) start(ctx context.Context) (err error) {
 	flags := slices.Clone(groupSettings)
 	for _, setting := range b.settings {
@@ -90,7 +90,7 @@ func (b *bed) start(ctx context.Context) (err error) {
 	return err
 }
 
-// front() starts the proxy of a broker.
+// front starts the proxy of a broker.
 func (b *bed) front(member int, address string) (string, error) {
 	port := 0
 	if b.ports != nil {
@@ -104,7 +104,7 @@ func (b *bed) front(member int, address string) (string, error) {
 	return p.Address(), nil
 }
 
-// bootstrap() returns the addresses for clients, separated by commas.
+// bootstrap returns the addresses for clients, separated by commas.
 func (b *bed) bootstrap() string {
 	var addresses []string
 	for _, p := range b.proxies {
@@ -125,7 +125,7 @@ func (b *bed) close() {
 	}
 }
 
-// withFaults calls run(), and meanwhile kills brokers and breaks connections. It returns an error if killEvery is set, but
+// withFaults calls run, and meanwhile kills brokers and breaks connections. It returns an error if killEvery is set, but
 // no broker was killed. It also returns an error if a broker is down at the end, because it failed or could not restart.
 func (b *bed) withFaults(ctx context.Context, run func(context.Context) ([]result, error)) ([]result, error) {
 	running, end := context.WithCancelCause(ctx)
@@ -167,7 +167,7 @@ func (b *bed) withFaults(ctx context.Context, run func(context.Context) ([]resul
 	return results, err
 }
 
-// victim() waits for the right moment, and returns the broker to kill.
+// victim waits for the right moment, and returns the broker to kill.
 func (b *bed) victim(ctx context.Context) (*testbed.Member, error) {
 	if b.awaitKill != nil {
 		if err := b.awaitKill(ctx, b.client); err != nil {
@@ -189,7 +189,7 @@ func (b *bed) victim(ctx context.Context) (*testbed.Member, error) {
 	return found[rand.IntN(len(found))], nil
 }
 
-// repeat() calls f again and again until ctx ends, with a pause before each call. It does nothing if the pause is 0.
+// repeat calls f again and again until ctx ends, with a pause before each call. It does nothing if the pause is 0.
 func repeat(ctx context.Context, every time.Duration, f func()) {
 	if every <= 0 {
 		return
@@ -199,7 +199,7 @@ func repeat(ctx context.Context, every time.Duration, f func()) {
 	}
 }
 
-// kill() kills a broker with SIGKILL, and starts it again after up to 2 s. It does nothing and returns false if the broker is
+// kill kills a broker with SIGKILL, and starts it again after up to 2 s. It does nothing and returns false if the broker is
 // down.
 func (b *bed) kill(ctx context.Context, m *testbed.Member) (killed bool, err error) {
 	b.mu.Lock()
@@ -219,7 +219,7 @@ func (b *bed) kill(ctx context.Context, m *testbed.Member) (killed bool, err err
 	return true, nil
 }
 
-// note() writes a line with the time to the output of the tests.
+// note writes a line with the time to the output of the tests.
 func (b *bed) note(format string, args ...any) {
 	_, _ = fmt.Fprintf(b.output, "%s suites: %s\n", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...)) // an error does not matter: no test needs this line
 }

@@ -108,7 +108,7 @@ func (b *bed) copyTable(ctx context.Context, jars string, rows int) error {
 	return add(next, next+1)
 }
 
-// The type pair is a Connect cluster of two workers.
+// pair is a Connect cluster of two workers.
 type pair struct {
 	b    *bed
 	jars string
@@ -173,7 +173,7 @@ func (b *bed) readRows(ctx context.Context, last int) error {
 	return nil
 }
 
-// The type postgres is a server of PostgreSQL with a directory of its own.
+// postgres is a server of PostgreSQL with a directory of its own.
 type postgres struct {
 	programs string // directory
 	data     string

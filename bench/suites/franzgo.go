@@ -55,8 +55,8 @@ func (b *bed) prepareFranzGo(ctx context.Context) (string, error) {
 	return source, b.buildTests(ctx, source)
 }
 
-// franzGoTestMain is a file that is added to the tests of franz-go. Their function adm() asks the broker which features it has. Some parallel
-// tests check for a feature without calling adm(). If such a test ran first, it would skip itself.
+// franzGoTestMain is a file that is added to the tests of franz-go. Their function adm asks the broker which features it has. Some parallel
+// tests check for a feature without calling adm. If such a test ran first, it would skip itself.
 const franzGoTestMain = `package kgo
 
 import "testing"

@@ -44,7 +44,7 @@ func (b *bed) buildTests(ctx context.Context, dir string, args ...string) error 
 	return b.command(ctx, dir, "go", append([]string{"test", "-c", "-trimpath", "-o", b.tests()}, args...)...)
 }
 
-// tests() returns the path of the program that buildTests compiles.
+// tests returns the path of the program that buildTests compiles.
 func (b *bed) tests() string { return filepath.Join(b.work, "tests") }
 
 // runTests runs the compiled tests whose names match a regular expression, and returns the result of each test.
@@ -96,7 +96,7 @@ func (b *bed) readEvents(events io.Reader) (results []result, err error) {
 	}
 }
 
-// command() runs a command. The output of the command goes to the file with the output of the tests.
+// command runs a command. The output of the command goes to the file with the output of the tests.
 func (b *bed) command(ctx context.Context, dir, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, b.output, b.output

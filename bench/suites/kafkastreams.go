@@ -77,7 +77,7 @@ The command needs Java and Maven.`,
 	}
 }
 
-// java() returns a kafkastreams.Java for the programs in dir, which testbed.BuildJava has returned. Their errors go to the output of the
+// java returns a kafkastreams.Java for the programs in dir, which testbed.BuildJava has returned. Their errors go to the output of the
 // tests.
 func (b *bed) java(dir string) kafkastreams.Java {
 	return kafkastreams.Java{Dir: dir, Work: b.work, Errors: b.output}
@@ -99,7 +99,7 @@ func (b *bed) smokeTest(ctx context.Context, java string) error {
 	return test.Run()
 }
 
-// The type application is a Kafka Streams application whose instances run in processes of the program WordCount.java.
+// application is a Kafka Streams application whose instances run in processes of the program WordCount.java.
 type application struct {
 	kafkastreams.Application
 
@@ -128,7 +128,7 @@ func (b *bed) newApplication(ctx context.Context, java, protocol, guarantee stri
 	return a, nil
 }
 
-// start() starts a process that runs no instance of the application yet.
+// start starts a process that runs no instance of the application yet.
 func (a *application) start(ctx context.Context) (*kafkastreams.WordCount, error) {
 	a.started++
 	return a.Start(ctx, a.bed.java(a.java), filepath.Join(a.bed.work, fmt.Sprint(a.Name, "-", a.started)))
@@ -187,7 +187,7 @@ func (b *bed) countWords(ctx context.Context, java, protocol, guarantee string, 
 	return b.restore(ctx, app, second, sums, guarantee == kafkastreams.ExactlyOnce)
 }
 
-// restore() stops the last instance, and starts a new one with an empty state directory. The new instance must restore all word counts
+// restore stops the last instance, and starts a new one with an empty state directory. The new instance must restore all word counts
 // from the changelog topics.
 func (b *bed) restore(ctx context.Context, app *application, last *kafkastreams.WordCount, sums *kafkastreams.Sums, exact bool) error {
 	if _, err := last.Do("stop"); err != nil {
@@ -217,7 +217,7 @@ func (b *bed) restore(ctx context.Context, app *application, last *kafkastreams.
 	return sums.Await(ctx, fresh, exact)
 }
 
-// If a changelog has had at least compactedFrom records, restore() waits for the compaction of the changelog before it starts the new
+// If a changelog has had at least compactedFrom records, restore waits for the compaction of the changelog before it starts the new
 // instance. With fewer records, a partition may have only its active segment, which the cleaner does not compact.
 const compactedFrom = 250_000
 

@@ -97,7 +97,7 @@ func (b *bed) imitateKafkaRelease(ctx context.Context) error {
 	return os.WriteFile(filepath.Join(programs, "kafka-run-class.sh"), []byte(script), 0o700) //nolint:gosec // a program
 }
 
-// kafka() returns the folder that test 0098 uses as a Kafka release.
+// kafka returns the folder that test 0098 uses as a Kafka release.
 func (b *bed) kafka() string { return filepath.Join(b.work, "kafka") }
 
 // runLibrdkafka runs several tests, one after the other. The parameter "kafka" is Kafka's version, as in testLibrdkafka.

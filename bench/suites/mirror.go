@@ -47,7 +47,7 @@ The suite fails unless each record is copied exactly once, and in its order. It 
 	}
 }
 
-// mirror() writes records to both clusters while MirrorMaker copies them. After each quarter of the records, it kills MirrorMaker and
+// mirror writes records to both clusters while MirrorMaker copies them. After each quarter of the records, it kills MirrorMaker and
 // starts it again.
 func (b *bed) mirror(ctx context.Context, jars, kafka string, records int) error {
 	settings := fmt.Sprintf(`clusters = kafka, troupe

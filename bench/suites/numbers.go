@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The type numbers is a topic of Troupe or Apache Kafka. Its records are the numbers 0, 1, 2 and so on. The methods that
+// numbers is a topic of Troupe or Apache Kafka. Its records are the numbers 0, 1, 2 and so on. The methods that
 // check their order need a topic with one partition.
 type numbers struct {
 	bootstrap string // addresses, separated by commas
@@ -21,7 +21,7 @@ func (n numbers) client(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(strings.Split(n.bootstrap, ",")...), kgo.DefaultProduceTopic(n.topic))...)
 }
 
-// create() creates the topic.
+// create creates the topic.
 func (n numbers) create(ctx context.Context) error {
 	c, err := n.client()
 	if err != nil {
@@ -32,7 +32,7 @@ func (n numbers) create(ctx context.Context) error {
 	return err
 }
 
-// write() writes the numbers from first to end-1. If the topic has several partitions, they get the records in turns.
+// write writes the numbers from first to end-1. If the topic has several partitions, they get the records in turns.
 func (n numbers) write(ctx context.Context, first, end int) error {
 	c, err := n.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
@@ -46,7 +46,7 @@ func (n numbers) write(ctx context.Context, first, end int) error {
 	return c.ProduceSync(ctx, records...).FirstErr()
 }
 
-// check() checks the records as await does, and also finds a duplicate of the last record.
+// check checks the records as await does, and also finds a duplicate of the last record.
 func (n numbers) check(ctx context.Context, records int, once bool) error {
 	if err := n.await(ctx, records, once); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (n numbers) check(ctx context.Context, records int, once bool) error {
 	return n.await(ctx, records+1, once)
 }
 
-// await() waits until the topic has the numbers from 0 to records-1. It returns an error if the committed records have other
+// await waits until the topic has the numbers from 0 to records-1. It returns an error if the committed records have other
 // numbers, or another order. Unless once is true, records may repeat.
 func (n numbers) await(ctx context.Context, records int, once bool) error {
 	c, err := n.client(kgo.ConsumeTopics(n.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

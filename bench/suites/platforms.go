@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// The type copies describes a program for a platform such as Apache Flink. The program copies the topic "from" to the
+// copies describes a program for a platform such as Apache Flink. The program copies the topic "from" to the
 // topic "to".
 type copies struct {
 	name, platform string

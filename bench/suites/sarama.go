@@ -73,7 +73,7 @@ func (b *bed) runSarama(ctx context.Context, source string) ([]result, error) {
 		"PATH="+programs+string(os.PathListSeparator)+os.Getenv("PATH"))
 }
 
-// compose() stops or starts a broker, by its name in sarama's docker-compose.yml: kafka-1 is broker 1.
+// compose stops or starts a broker, by its name in sarama's docker-compose.yml: kafka-1 is broker 1.
 func (b *bed) compose(ctx context.Context, verb, service string) error {
 	id, err := strconv.ParseInt(strings.TrimPrefix(service, "kafka-"), 10, 32)
 	if err != nil {

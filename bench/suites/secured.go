@@ -56,7 +56,7 @@ func librdkafkaSecurity() suite {
 	}
 }
 
-// withSecured starts a broker with encryption, authentication and ACLs, and calls run().
+// withSecured starts a broker with encryption, authentication and ACLs, and calls run.
 func (b *bed) withSecured(ctx context.Context, run func(context.Context, *bed, *secured.Broker) ([]result, error)) ([]result, error) {
 	broker, err := secured.Start(ctx, b.binary, b.work, append([]string{
 		// The test of librdkafka creates its own ACLs. Until then, only this setting gives it any rights.

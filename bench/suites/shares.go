@@ -94,16 +94,16 @@ The suite fails if a record is lost, or delivered again after its acknowledgemen
 // sharedTopic is the topic of the suite share-consumers, and the name of its group.
 const sharedTopic = "shared"
 
-// The type deliveries collects what the consumers print.
+// deliveries collects what the consumers print.
 type deliveries struct {
 	mu       sync.Mutex
 	got      map[string]bool // records that a consumer has got, as "partition/offset"
 	accepted map[string]bool // records whose acknowledgement was confirmed
 	wrong    error
-	news     chan struct{} // gets a value from add() to wake await(); of capacity 1
+	news     chan struct{} // gets a value from add to wake await; of capacity 1
 }
 
-// The type event is a line that the verifiable share consumer prints.
+// event is a line that the verifiable share consumer prints.
 type event struct {
 	Name       string
 	Success    bool
@@ -138,7 +138,7 @@ func (d *deliveries) add(e *event) {
 	}
 }
 
-// await() waits until the consumers have got a number of different records.
+// await waits until the consumers have got a number of different records.
 func (d *deliveries) await(ctx context.Context, records int) error {
 	for {
 		d.mu.Lock()
@@ -228,7 +228,7 @@ func (b *bed) killBusySharer(ctx context.Context, java string, d *deliveries, re
 	return nil
 }
 
-// startSharer starts a consumer, and returns a function that kills it. It calls ended() after the last output of the consumer.
+// startSharer starts a consumer, and returns a function that kills it. It calls ended after the last output of the consumer.
 func (b *bed) startSharer(ctx context.Context, java string, d *deliveries, ended func()) (kill func(), err error) {
 	cmd := exec.CommandContext(ctx, "java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m", "-cp", filepath.Join(java, "lib", "*"),
 		"org.apache.kafka.tools.VerifiableShareConsumer", "--bootstrap-server", b.bootstrap(), "--topic", sharedTopic, "--group-id", sharedTopic,

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type suite is a command that runs the tests of a Kafka client, such as sarama, against brokers of Troupe.
+// suite is a command that runs the tests of a Kafka client, such as sarama, against brokers of Troupe.
 type suite struct {
 	name, short, long, example string
 
@@ -40,7 +40,7 @@ type suite struct {
 	runSecured func(ctx context.Context, b *bed, broker *secured.Broker) ([]result, error)
 }
 
-// The type result is the result of one test.
+// result is the result of one test.
 type result struct {
 	test    string
 	outcome string // pass, fail or skip
@@ -130,7 +130,7 @@ func (s suite) execute(ctx context.Context, b *bed) (results []result, err error
 	return b.withFaults(ctx, func(ctx context.Context) ([]result, error) { return s.run(ctx, b) })
 }
 
-// failure() returns an error unless all tests have passed. A skipped test is a failure too, because it has checked nothing.
+// failure returns an error unless all tests have passed. A skipped test is a failure too, because it has checked nothing.
 func failure(results []result) error {
 	passed := 0
 	for _, r := range results {
@@ -147,7 +147,7 @@ func failure(results []result) error {
 	return nil
 }
 
-// write() prints a table with the result of each test.
+// write prints a table with the result of each test.
 func write(out io.Writer, results []result) error {
 	aligned := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, r := range results {

@@ -161,7 +161,7 @@ func (c *Cluster) Move() error {
 	return nil
 }
 
-// advertise() sets the addresses that other brokers and clients connect to.
+// advertise sets the addresses that other brokers and clients connect to.
 func (m *Member) advertise(number int) (err error) {
 	if m.forClients = m.Kafka(); m.cfg.ClientFront != nil {
 		if m.forClients, err = m.cfg.ClientFront(number, m.forClients); err != nil {
@@ -217,7 +217,7 @@ func (m *Member) command(args []string) Command {
 	return c
 }
 
-// others() returns the addresses for the flag --join. With ClusterConfig.Together, the member's own address is one of them, so that all
+// others returns the addresses for the flag --join. With ClusterConfig.Together, the member's own address is one of them, so that all
 // members have the same list.
 func (m *Member) others() []string {
 	var addresses []string

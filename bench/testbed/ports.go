@@ -15,7 +15,7 @@ const (
 	lastPort  = 32_000
 )
 
-// The variable "given" holds the ports that FreeAddresses has returned. They stay reserved until this process ends, because a stopped broker needs
+// given holds the ports that FreeAddresses has returned. They stay reserved until this process ends, because a stopped broker needs
 // its port when it restarts.
 var (
 	given   = make(map[int]bool)

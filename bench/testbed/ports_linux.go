@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// reserve() reserves a port among the processes that use this package. It returns false if another process has reserved the port.
+// reserve reserves a port among the processes that use this package. It returns false if another process has reserved the port.
 // Without reservations, brokers of two clusters could get the same port, one after the other, and a client could write to the wrong cluster.
 //
 // The reservation is a socket with a name in Linux's abstract namespace. It ends with this process. Processes that this process starts do

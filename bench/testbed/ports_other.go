@@ -2,5 +2,5 @@
 
 package testbed
 
-// reserve() does nothing on this system.
+// reserve does nothing on this system.
 func reserve(int) bool { return true }

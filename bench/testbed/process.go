@@ -248,7 +248,7 @@ func (p *Process) Stop() error {
 // logBytes limits the result of Process.Log, which is the end of the broker's log.
 const logBytes = 16 << 10
 
-// The type tail keeps the last bytes that were written to it.
+// tail keeps the last bytes that were written to it.
 type tail struct {
 	limit int // number of bytes; 0 for all
 

@@ -39,11 +39,11 @@ func Within(parent context.Context, limit time.Duration) (context.Context, conte
 	return limited{ctx}, func() { cancel(context.Canceled) }
 }
 
-// ran() returns how long this process has run while it waited for a timer. A wait of more than 2*timer means that the
+// ran returns how long this process has run while it waited for a timer. A wait of more than 2*timer means that the
 // process was suspended.
 func ran(timer, waited time.Duration) time.Duration { return min(waited, 2*timer) }
 
-// The type limited is a context whose Err returns the cause of its end. So Err returns DeadlineExceeded after the time
+// limited is a context whose Err returns the cause of its end. So Err returns DeadlineExceeded after the time
 // limit, like that of a context with a deadline.
 type limited struct{ context.Context }
 

@@ -18,7 +18,7 @@ type Rules struct {
 	index *index
 }
 
-// indexed() returns the index of the ACLs for a type of resource.
+// indexed returns the index of the ACLs for a type of resource.
 func (r *Rules) indexed(t wire.ResourceType) *typeIndex {
 	r.once.Do(func() { r.index = newIndex(r.acls) })
 	return &r.index[t]
@@ -58,7 +58,7 @@ func (r *Rules) Without(acls ...wire.ACL) *Rules {
 	return &Rules{acls: append(next, rest...)}
 }
 
-// sorted() returns copies of ACLs, in order and without duplicates.
+// sorted returns copies of ACLs, in order and without duplicates.
 func sorted(acls []wire.ACL) []*wire.ACL {
 	list := make([]*wire.ACL, len(acls))
 	for i := range acls {
@@ -131,7 +131,7 @@ func selectsPattern(f *wire.ACLFilter, acl *wire.ACL) bool {
 // In an ACL, the name * covers all resources of a type, and the host * covers all hosts.
 const everything = "*"
 
-// covers() reports whether an ACL applies to the resource with this name.
+// covers reports whether an ACL applies to the resource with this name.
 func covers(acl *wire.ACL, name string) bool {
 	if acl.Pattern == wire.PatternPrefixed {
 		return strings.HasPrefix(name, acl.Name)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type index finds the ACLs that apply to a principal and a resource. It has one part for each type of resource. The
+// index finds the ACLs that apply to a principal and a resource. It has one part for each type of resource. The
 // resource names in each principal's ACLs are sorted. A look-up starts with a binary search for the requested name. From there,
 // patternGrants.parent leads to all prefixes of this name that have an ACL.
 type index [wire.ResourceUser + 1]typeIndex
@@ -18,7 +18,7 @@ type typeIndex struct {
 	all      patterns                     // all ACLs; used only to find out whether a resource has an ACL for any principal
 }
 
-// The type patterns has ACLs, grouped by the resource name in each ACL.
+// patterns has ACLs, grouped by the resource name in each ACL.
 type patterns struct {
 	names    []string // sorted
 	grants   []patternGrants
@@ -33,13 +33,13 @@ type patternGrants struct {
 	parent int
 }
 
-// The type grants has the operations that a group of ACLs allows and denies.
+// grants has the operations that a group of ACLs allows and denies.
 type grants struct {
 	verdict                    // for all hosts
 	hosts   map[string]verdict // for single hosts, named as in a wire.Caller
 }
 
-// The type verdict has the operations that ACLs allow and deny. Implied operations are not stored: an ACL for Read adds only
+// verdict has the operations that ACLs allow and deny. Implied operations are not stored: an ACL for Read adds only
 // Read, although Read implies Describe. Likewise, an ACL for all operations adds only OperationAll.
 type verdict struct{ allowed, denied wire.OperationSet }
 
@@ -73,7 +73,7 @@ func newIndex(acls []*wire.ACL) *index {
 	return x
 }
 
-// add() adds an ACL. The caller must add the ACLs in the order of their names.
+// add adds an ACL. The caller must add the ACLs in the order of their names.
 func (p *patterns) add(acl *wire.ACL) {
 	if acl.Pattern != wire.PatternPrefixed && acl.Name == everything {
 		p.allNames.add(acl)
@@ -91,7 +91,7 @@ func (p *patterns) add(acl *wire.ACL) {
 	}
 }
 
-// link() sets the parent of each name.
+// link sets the parent of each name.
 func (p *patterns) link() {
 	var open []int // positions of those prefixes of the present name that have a prefixed ACL, shortest first
 	for i, name := range p.names {
@@ -140,8 +140,8 @@ func canonicalHost(host string) string {
 	return host
 }
 
-// find() looks up the ACLs for a resource and a client's host, and adds their allowed and denied operations to v. If the parameter
-// "exact" is false, find() ignores the literal ACLs for single names. The result says whether the resource has an ACL for any host.
+// find looks up the ACLs for a resource and a client's host, and adds their allowed and denied operations to v. If the parameter
+// "exact" is false, find ignores the literal ACLs for single names. The result says whether the resource has an ACL for any host.
 func (p *patterns) find(name string, exact bool, host string, v *verdict) (found bool) {
 	if p == nil {
 		return false

@@ -123,8 +123,8 @@ func (p *Policy) AllowsAny(c *wire.Caller, o wire.Operation, t wire.ResourceType
 	return false
 }
 
-// find() returns what the ACLs say about a caller and a resource. The second result is true if the resource has no ACL, and
-// OpenWithoutACL therefore allows every operation. If exact is false, find() uses only the ACLs for prefixes and for all names.
+// find returns what the ACLs say about a caller and a resource. The second result is true if the resource has no ACL, and
+// OpenWithoutACL therefore allows every operation. If exact is false, find uses only the ACLs for prefixes and for all names.
 // Then the results for "team-" are also valid for team-1, team-2 and so on, except for names to which further ACLs apply.
 func (p *Policy) find(c *wire.Caller, r wire.Resource, exact bool) (v verdict, open bool) {
 	of := p.Rules.indexed(r.Type)
@@ -141,7 +141,7 @@ var everyUser = wire.UserPrincipal(everything)
 
 func (p *Policy) isSuperUser(c *wire.Caller) bool { return slices.Contains(p.SuperUsers, c.Principal) }
 
-// concerns() reports whether an ACL applies to the principal and the host of a caller.
+// concerns reports whether an ACL applies to the principal and the host of a caller.
 func concerns(acl *wire.ACL, c *wire.Caller) bool {
 	return (acl.Principal == c.Principal || acl.Principal == everyUser) && (acl.Host == everything || canonicalHost(acl.Host) == c.Host)
 }
@@ -161,7 +161,7 @@ func (v verdict) denies(o wire.Operation) bool {
 
 func (v verdict) allows(o wire.Operation) bool { return !v.denies(o) && v.allowed&implying[o] != 0 }
 
-// operations() returns the operations that v allows.
+// operations returns the operations that v allows.
 func (v verdict) operations() (set wire.OperationSet) {
 	for o := wire.OperationRead; int(o) < len(implying); o++ {
 		if v.allows(o) {

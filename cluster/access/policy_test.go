@@ -12,7 +12,7 @@ import (
 
 func topic(name string) wire.Resource { return wire.Resource{Type: wire.ResourceTopic, Name: name} }
 
-// allow() returns an ACL that allows a user an operation on one topic, from every host. The optional functions then
+// allow returns an ACL that allows a user an operation on one topic, from every host. The optional functions then
 // modify this ACL.
 func allow(user, name string, o wire.Operation, changes ...func(*wire.ACL)) wire.ACL {
 	acl := wire.ACL{
@@ -114,7 +114,7 @@ var (
 	})
 )
 
-// search() decides as Policy does, but looks at all ACLs one after the other.
+// search decides as Policy does, but looks at all ACLs one after the other.
 func search(p *Policy, acls map[wire.ACL]bool, c *wire.Caller, o wire.Operation, r wire.Resource) bool {
 	for _, super := range p.SuperUsers {
 		if super == c.Principal {

@@ -87,7 +87,7 @@ func shortMetadata(b *wire.ClusterBroker) (wire.Finding, bool) {
 	return wire.Finding{}, false
 }
 
-// report() adds a finding to a diagnosis. The state of the diagnosis is that of its worst finding.
+// report adds a finding to a diagnosis. The state of the diagnosis is that of its worst finding.
 func report(d *wire.Diagnosis, state wire.ExplainedState, f wire.Finding) {
 	if state == wire.StateProblem || d.State == wire.StateFine {
 		d.State = state

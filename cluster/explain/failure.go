@@ -76,7 +76,7 @@ func (f *Failure) Partition(p *FailedPartition) wire.Outlook {
 	return o
 }
 
-// Broker sums up what the failure means for all partitions of the broker. The result names only topics for which sees() returns
+// Broker sums up what the failure means for all partitions of the broker. The result names only topics for which sees returns
 // true.
 func (f *Failure) Broker(partitions iter.Seq[wire.Outlook], sees func(topic string) bool) wire.BrokerOutlook {
 	var (

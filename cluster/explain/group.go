@@ -105,7 +105,7 @@ func (g *Group) summary(behind bool) string {
 	return text
 }
 
-// trend() returns the end of a sentence that says how the lag of the group develops, or "" if that is unknown.
+// trend returns the end of a sentence that says how the lag of the group develops, or "" if that is unknown.
 func (g *Group) trend() string {
 	trend := ""
 	for i := range g.Partitions {
@@ -122,7 +122,7 @@ func (g *Group) trend() string {
 	return trend
 }
 
-// finding() explains the lag of partitions that have the same cause.
+// finding explains the lag of partitions that have the same cause.
 func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 	p, owner := partitions[0], g.member[partitions[0].Member]
 	group := ShellWord(string(g.Group))
@@ -235,7 +235,7 @@ func (g *Group) explainReading(f *wire.Finding, partitions []*wire.PartitionProg
 	}
 }
 
-// rates() returns how many records per second the group reads from partitions, and how many arrive there.
+// rates returns how many records per second the group reads from partitions, and how many arrive there.
 func rates(partitions []*wire.PartitionProgress) (reads, arrives float64) {
 	for _, p := range partitions {
 		reads, arrives = reads+p.Reads, arrives+max(p.Arrives, 0)
@@ -302,7 +302,7 @@ func (g *Group) slowToRevoke() *wire.DescribedMember {
 	return nil
 }
 
-// waiting() returns a sentence with the number of records that the group has not read, and their partitions.
+// waiting returns a sentence with the number of records that the group has not read, and their partitions.
 func waiting(partitions []*wire.PartitionProgress) string {
 	verb := "wait"
 	if lagOf(partitions) == 1 {

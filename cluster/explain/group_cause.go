@@ -20,7 +20,7 @@ type Group struct {
 	Partitions []wire.PartitionProgress
 	Rebalances []wire.Rebalance // newest first
 	Now        time.Time
-	// The function Partition explains why a partition cannot be read. It may be nil.
+	// Partition explains why a partition cannot be read. It may be nil.
 	Partition func(topic string, partition int32) wire.Diagnosis
 
 	member  map[wire.MemberID]*wire.DescribedMember
@@ -58,8 +58,8 @@ func (g *Group) findCauses() {
 // lagOfReader is the preliminary cause for partitions that a member reads, but not fast enough.
 const lagOfReader wire.LagCause = "reader"
 
-// cause() returns why the group is behind in a partition. It first checks whether the partition can be read at all, and then
-// whether a member reads it. If a member reads it, the result is lagOfReader, and judge() finds the real cause.
+// cause returns why the group is behind in a partition. It first checks whether the partition can be read at all, and then
+// whether a member reads it. If a member reads it, the result is lagOfReader, and judge finds the real cause.
 func (g *Group) cause(p *wire.PartitionProgress) wire.LagCause {
 	owner := g.member[p.Member]
 	switch {
@@ -88,7 +88,7 @@ func (g *Group) cause(p *wire.PartitionProgress) wire.LagCause {
 	return lagOfReader
 }
 
-// index() makes the maps from which the rules get members and topics. Searching the lists would take too long, because a group
+// index makes the maps from which the rules get members and topics. Searching the lists would take too long, because a group
 // can have thousands of partitions and members.
 func (g *Group) index() {
 	g.member = make(map[wire.MemberID]*wire.DescribedMember, len(g.Members))
@@ -116,12 +116,12 @@ func (g *Group) index() {
 	}
 }
 
-// rebalancing() reports whether all members have stopped reading until the group has distributed the partitions.
+// rebalancing reports whether all members have stopped reading until the group has distributed the partitions.
 func (g *Group) rebalancing() bool {
 	return g.State == wire.GroupPreparingRebalance || g.State == wire.GroupCompletingRebalance
 }
 
-// assigning() reports whether some partitions move to another member, while the members continue to read the other partitions.
+// assigning reports whether some partitions move to another member, while the members continue to read the other partitions.
 func (g *Group) assigning() bool {
 	return g.State == wire.GroupAssigning || g.State == wire.GroupReconciling
 }

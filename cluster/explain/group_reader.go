@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// The constant patience is for members that usually commit often. They count as stalled after this time without a commit.
+	// patience is for members that usually commit often. They count as stalled after this time without a commit.
 	patience = time.Minute
 	// longBatch is for members whose usual pace is unknown. They count as stalled after this time without a commit. Kafka's
 	// clients may work this long on one batch of records, because max.poll.interval.ms has this default.
@@ -20,14 +20,14 @@ const (
 	enoughHistory = 30 * time.Second
 )
 
-// The type reader is a member that owns partitions. Its partitions share one verdict. A slow client often reads one
+// reader is a member that owns partitions. Its partitions share one verdict. A slow client often reads one
 // partition after the other, so a single partition can look idle while the client is busy.
 type reader struct {
 	behind  []*wire.PartitionProgress // partitions that the member does not read fast enough
 	verdict wire.LagCause             // why the member is behind; NoLag if it is not
 }
 
-// judge() returns why a member is behind in the given partitions.
+// judge returns why a member is behind in the given partitions.
 func (g *Group) judge(behind []*wire.PartitionProgress) wire.LagCause {
 	last := slices.MaxFunc(behind, func(a, b *wire.PartitionProgress) int { return a.Committed.Compare(b.Committed) })
 	silence, enough := g.silence(behind), patienceWith(last, behind)
@@ -76,7 +76,7 @@ func usualPause(last *wire.PartitionProgress, behind []*wire.PartitionProgress) 
 	return pause
 }
 
-// silence() returns the time since the last commit for any of the partitions, or since the group started if that was later.
+// silence returns the time since the last commit for any of the partitions, or since the group started if that was later.
 func (g *Group) silence(partitions []*wire.PartitionProgress) time.Duration {
 	last := g.began
 	for _, p := range partitions {
@@ -110,7 +110,7 @@ func (g *Group) measurePace(p *wire.PartitionProgress) {
 	}
 }
 
-// started() returns when the group got its first member after a time without members. The result is zero if that was before
+// started returns when the group got its first member after a time without members. The result is zero if that was before
 // the oldest known rebalance.
 func (g *Group) started() (began time.Time) {
 	for i := range g.Rebalances {

@@ -11,7 +11,7 @@ import (
 
 var now = time.UnixMilli(1_790_000_000_000)
 
-// at() returns the progress in a partition of topic orders, in which the group has committed offset 1000.
+// at returns the progress in a partition of topic orders, in which the group has committed offset 1000.
 func at(partition int32, member wire.MemberID, lag int64, behind, sinceCommit time.Duration) wire.PartitionProgress {
 	return wire.PartitionProgress{
 		Topic: "orders", Partition: partition, Member: member, Offset: 1000, Committed: now.Add(-sinceCommit),
@@ -19,7 +19,7 @@ func at(partition int32, member wire.MemberID, lag int64, behind, sinceCommit ti
 	}
 }
 
-// reading() sets how many records per second the group reads, and the time between two commits.
+// reading sets how many records per second the group reads, and the time between two commits.
 func reading(p wire.PartitionProgress, rate int64, interval time.Duration) wire.PartitionProgress {
 	p.Pace = wire.CommitPace{Records: rate * int64(interval/time.Second) * 10, Time: 10 * interval, Commits: 10}
 	return p

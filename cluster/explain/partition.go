@@ -85,7 +85,7 @@ func (p *Partition) outOfSync() (ids []wire.BrokerID) {
 	return ids
 }
 
-// unavailable() explains why clients cannot use the partition.
+// unavailable explains why clients cannot use the partition.
 func (p *Partition) unavailable() wire.Finding {
 	var f wire.Finding
 	because := func(format string, args ...any) { f.Chain = append(f.Chain, fmt.Sprintf(format, args...)) }
@@ -137,7 +137,7 @@ func (p *Partition) unavailable() wire.Finding {
 	return f
 }
 
-// eligible() returns the brokers that may lead the partition. These are the replicas in the ISR and the ELR, which have all
+// eligible returns the brokers that may lead the partition. These are the replicas in the ISR and the ELR, which have all
 // committed records. If the ISR and the ELR are empty, only the last known leader may lead, although it may lack committed records.
 func (p *Partition) eligible() []wire.BrokerID {
 	ids := slices.Concat(p.ISR, p.ELR)
@@ -165,7 +165,7 @@ func lacksConfirmed(id wire.BrokerID) string {
 	return fmt.Sprintf("Broker %d lacks records that it had confirmed: its files were damaged, missing or older.", id)
 }
 
-// behind() explains why a replica is not in sync.
+// behind explains why a replica is not in sync.
 func (p *Partition) behind(id wire.BrokerID) wire.Finding {
 	f := wire.Finding{Chain: []string{fmt.Sprintf("The replica on broker %d %s.", id, p.lacks(id))}}
 	why := p.broker(id)
@@ -173,7 +173,7 @@ func (p *Partition) behind(id wire.BrokerID) wire.Finding {
 	return f
 }
 
-// broker() explains what is wrong with the broker of a replica, or with its disk or link.
+// broker explains what is wrong with the broker of a replica, or with its disk or link.
 func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 	f.Command = "troupe cluster health"
 	at := slices.IndexFunc(p.Brokers, func(b wire.ClusterBroker) bool { return b.ID == id })
@@ -223,7 +223,7 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 	return f
 }
 
-// slow() explains how a broker in the ISR delays requests for the partition. It returns false if the broker causes no delay.
+// slow explains how a broker in the ISR delays requests for the partition. It returns false if the broker causes no delay.
 // The leader answers producers with acks=all only once all replicas in the ISR have the records.
 func (p *Partition) slow(id wire.BrokerID) (f wire.Finding, ok bool) {
 	at := slices.IndexFunc(p.Brokers, func(b wire.ClusterBroker) bool { return b.ID == id })

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// state() returns what a broker has reported about its replica, or nil.
+// state returns what a broker has reported about its replica, or nil.
 func (p *Partition) state(id wire.BrokerID) *wire.ReplicaState {
 	for i := range p.States {
 		if p.States[i].Broker == id {
@@ -19,8 +19,8 @@ func (p *Partition) state(id wire.BrokerID) *wire.ReplicaState {
 	return nil
 }
 
-// disk() explains what is wrong with the disk of a replica. Problems with other disks of the broker do not matter. But if the
-// disk of the replica is unknown, disk() returns the problems of all disks.
+// disk explains what is wrong with the disk of a replica. Problems with other disks of the broker do not matter. But if the
+// disk of the replica is unknown, disk returns the problems of all disks.
 func (p *Partition) disk(b *wire.ClusterBroker) (f wire.Finding, bad bool) {
 	f.Command = "troupe cluster health"
 	s := p.state(b.ID)
@@ -49,7 +49,7 @@ func (p *Partition) disk(b *wire.ClusterBroker) (f wire.Finding, bad bool) {
 	return f, true
 }
 
-// link() explains what is wrong with the connection between the leader and another replica.
+// link explains what is wrong with the connection between the leader and another replica.
 func (p *Partition) link(id wire.BrokerID) (f wire.Finding, bad bool) {
 	if id == p.Leader || p.Leader == wire.NoBroker {
 		return f, false
@@ -73,12 +73,12 @@ func (p *Partition) link(id wire.BrokerID) (f wire.Finding, bad bool) {
 	return f, true
 }
 
-// reachable() reports whether a broker has answered, or another broker has a connection to it.
+// reachable reports whether a broker has answered, or another broker has a connection to it.
 func (p *Partition) reachable(id wire.BrokerID) bool {
 	return slices.ContainsFunc(p.States, func(s wire.ReplicaState) bool { return s.Broker == id || !slices.Contains(s.Unlinked, id) })
 }
 
-// lacks() returns the end of a sentence about a replica, such as "lacks 10 records".
+// lacks returns the end of a sentence about a replica, such as "lacks 10 records".
 func (p *Partition) lacks(id wire.BrokerID) string {
 	leader, follower := p.state(p.Leader), p.state(id)
 	switch {

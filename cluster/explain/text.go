@@ -9,10 +9,10 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// grouped() formats a number: 1,234.
+// grouped formats a number: 1,234.
 func grouped(n int64) string { return wire.GroupDigits(n, ",") }
 
-// count() formats a number with its noun: 1 record, 1,234 records.
+// count formats a number with its noun: 1 record, 1,234 records.
 func count(n int64, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -20,7 +20,7 @@ func count(n int64, thing string) string {
 	return grouped(n) + " " + thing
 }
 
-// long() formats a duration in a single unit, for a sentence: 45 seconds, 3 minutes, 5 hours.
+// long formats a duration in a single unit, for a sentence: 45 seconds, 3 minutes, 5 hours.
 func long(d time.Duration) string {
 	switch {
 	case d < 2*time.Minute:
@@ -43,7 +43,7 @@ func perSecond(rate float64) string {
 // A sentence shows at most maxShown bytes of a name that a user has chosen.
 const maxShown = 120
 
-// shown() shortens a name that a user has chosen.
+// shown shortens a name that a user has chosen.
 func shown(name string) string {
 	if len(name) <= maxShown {
 		return name
@@ -55,7 +55,7 @@ func partitionName(topic string, partition int32) string {
 	return fmt.Sprintf("%s/%d", shown(topic), partition)
 }
 
-// list() joins names for a sentence: "a, b and c". It shows only the first few names of a long list.
+// list joins names for a sentence: "a, b and c". It shows only the first few names of a long list.
 func list(names []string) string {
 	const most = 5
 	if over := len(names) - most; over > 0 {

@@ -83,7 +83,7 @@ func (r *Reader) Uvarint() int {
 	return int(v)
 }
 
-// length() reads the length of a string if isString is true, and otherwise the length of bytes or of an array. It returns -1 for
+// length reads the length of a string if isString is true, and otherwise the length of bytes or of an array. It returns -1 for
 // null.
 func (r *Reader) length(isString bool) (n int) {
 	switch {
@@ -142,7 +142,7 @@ func (r *Reader) Array(elementBytes int) int {
 	return n
 }
 
-// Tagged reads the tagged fields at the end of a struct. For every field it calls each(), unless each is nil.
+// Tagged reads the tagged fields at the end of a struct. For every field it calls each, unless each is nil.
 func (r *Reader) Tagged(each func(tag int, value []byte)) {
 	if !r.Flexible || r.Err != nil {
 		return

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The type contacts has the addresses at which Gossip looks for members of the cluster.
+// contacts has the addresses at which Gossip looks for members of the cluster.
 type contacts struct {
 	mu        sync.Mutex
 	addresses []string
@@ -112,7 +112,7 @@ func (g *Gossip) memberAddresses() map[string]bool {
 	return addresses
 }
 
-// resolve() looks up the host of an address, and returns "IP address:port" for each of its IP addresses. Memberlist could
+// resolve looks up the host of an address, and returns "IP address:port" for each of its IP addresses. Memberlist could
 // resolve names too, but it would first send the name server a query of type ANY over TCP. If the name server does not
 // answer such queries, this takes seconds.
 func (g *Gossip) resolve(ctx context.Context, address string) []string {

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // testTimeout limits the wait for an expected event. It is long, because the machine may be busy.
 const testTimeout = 30 * time.Second
 
-// The type process is a broker process with gossip only.
+// process is a broker process with gossip only.
 type process struct {
 	*Gossip
 	address  string
@@ -100,7 +100,7 @@ func startProcessOn(t *testing.T, listener net.Listener, packets net.PacketConn,
 	return p
 }
 
-// accept() passes connections to gossip, as package node does.
+// accept passes connections to gossip, as package node does.
 func (p *process) accept() {
 	for {
 		c, err := p.listener.Accept()
@@ -116,7 +116,7 @@ func (p *process) accept() {
 	}
 }
 
-// bind() returns sockets for a port number that is free for TCP and UDP.
+// bind returns sockets for a port number that is free for TCP and UDP.
 func bind(t *testing.T) (net.Listener, net.PacketConn) {
 	t.Helper()
 	for range 100 {
@@ -133,7 +133,7 @@ func bind(t *testing.T) (net.Listener, net.PacketConn) {
 	return nil, nil
 }
 
-// waitFor waits for an event for which matches() returns true. The failure message contains the description.
+// waitFor waits for an event for which matches returns true. The failure message contains the description.
 func (p *process) waitFor(t *testing.T, description string, matches func(Event) bool) {
 	t.Helper()
 	deadline := time.NewTimer(testTimeout)
@@ -338,7 +338,7 @@ func TestMemberWithForeignOrInvalidMetadataIsRejected(t *testing.T) {
 	}
 }
 
-// sorted() returns the keys sorted and without duplicates.
+// sorted returns the keys sorted and without duplicates.
 func sorted(keys [][]byte) [][]byte {
 	return slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
 }

@@ -33,7 +33,7 @@ func (r *memberTable) remove(name string) {
 	delete(r.byName, name)
 }
 
-// all() returns the other members sorted by name.
+// all returns the other members sorted by name.
 func (r *memberTable) all() []memberEntry {
 	r.mu.Lock()
 	defer r.mu.Unlock()

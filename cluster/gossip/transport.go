@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type transport carries memberlist's traffic over the cluster port: packets over UDP, and streams over TCP connections
+// transport carries memberlist's traffic over the cluster port: packets over UDP, and streams over TCP connections
 // that start with Preface.
 type transport struct {
 	advertise net.IP
@@ -118,7 +118,7 @@ func (t *transport) DialTimeout(address string, timeout time.Duration) (net.Conn
 	return &stream{Conn: c, closed: func() { stop() }}, nil
 }
 
-// read() passes packets to memberlist until the socket is closed. It drops packets without this cluster's label.
+// read passes packets to memberlist until the socket is closed. It drops packets without this cluster's label.
 func (t *transport) read() {
 	buffer := make([]byte, maxPacketBytes)
 	for {
@@ -158,7 +158,7 @@ func (t *transport) pause() bool {
 	}
 }
 
-// serve() passes a connection to memberlist, which reads and closes it. If maxStreams streams are open already, serve() closes the connection.
+// serve passes a connection to memberlist, which reads and closes it. If maxStreams streams are open already, serve closes the connection.
 func (t *transport) serve(c net.Conn) {
 	if t.openStreams.Add(1) > maxStreams {
 		t.openStreams.Add(-1)
@@ -173,7 +173,7 @@ func (t *transport) serve(c net.Conn) {
 	}
 }
 
-// The type stream is a connection with a callback: the first call of Close also calls closed().
+// stream is a connection with a callback: the first call of Close also calls closed.
 type stream struct {
 	net.Conn
 	once   sync.Once
@@ -203,7 +203,7 @@ type foreignPackets struct {
 	repeat wire.LogLimit
 }
 
-// count() counts a packet. Only the goroutine that runs transport.read may call it.
+// count counts a packet. Only the goroutine that runs transport.read may call it.
 func (f *foreignPackets) count(log *slog.Logger, from net.Addr, now time.Time) {
 	f.total++
 	if _, ok := f.repeat.Allow("", now); ok {

@@ -46,7 +46,7 @@ type assignorMember struct {
 	target       assignment // present target, which a new assignment should preserve
 }
 
-// The assignors give consecutive numbers to the partitions of all topics. bases() returns for each topic the number of
+// The assignors give consecutive numbers to the partitions of all topics. bases returns for each topic the number of
 // its first partition. It also returns the total count of partitions.
 func (s *assignorInput) bases() (bases []int32, total int32) {
 	bases = make([]int32, len(s.topics))
@@ -57,7 +57,7 @@ func (s *assignorInput) bases() (bases []int32, total int32) {
 	return bases, total
 }
 
-// assignment() converts partition numbers into an assignment. The numbers must be sorted. The parameter "bases" is the result of
+// assignment converts partition numbers into an assignment. The numbers must be sorted. The parameter "bases" is the result of
 // s.bases().
 func (s *assignorInput) assignment(bases []int32, numbers []int32) assignment {
 	if len(numbers) == 0 {
@@ -152,7 +152,7 @@ func assignRange(s *assignorInput) []assignment {
 	return results
 }
 
-// subscribers() returns for each topic the indexes of the subscriptions that contain it, sorted.
+// subscribers returns for each topic the indexes of the subscriptions that contain it, sorted.
 func (s *assignorInput) subscribers() [][]int32 {
 	subscribers := make([][]int32, len(s.topics))
 	for i, topics := range s.subscriptions {

@@ -42,13 +42,13 @@ type uniform struct {
 	chainSteps int          // holdings examined by balanceByChain so far
 }
 
-// The type pool is a set of topics with the same subscribers.
+// pool is a set of topics with the same subscribers.
 type pool struct {
 	topics   []int32
 	holdings []*holding // one for each subscriber, in the order of the members
 }
 
-// The type holding is the set of partitions of one pool that one member has.
+// holding is the set of partitions of one pool that one member has.
 type holding struct {
 	pool       int32
 	member     *memberLoad
@@ -195,7 +195,7 @@ func (s *holding) removeLast() int32 {
 	return number
 }
 
-// balance() moves partitions of one pool from the most loaded subscriber to the least loaded one, until their loads
+// balance moves partitions of one pool from the most loaded subscriber to the least loaded one, until their loads
 // differ by at most one. Each move examines all subscribers. This is fast enough, because there are few moves: usually
 // only one new member needs partitions.
 func (u *uniform) balance(p *pool) (changed bool) {
@@ -285,7 +285,7 @@ func (u *uniform) moveAlongChain(from *memberLoad) bool {
 	return false
 }
 
-// results() converts the holdings into assignments.
+// results converts the holdings into assignments.
 func (u *uniform) results() []assignment {
 	results := make([]assignment, len(u.members))
 	var numbers []int32
@@ -318,7 +318,7 @@ func compareLoad(a, b *holding) int {
 	return cmp.Or(cmp.Compare(a.member.load, b.member.load), cmp.Compare(a.member.index, b.member.index))
 }
 
-// sink() restores the heap after the load of the first member has grown.
+// sink restores the heap after the load of the first member has grown.
 func (h byLoad) sink() {
 	for i := 0; ; {
 		least := i

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type assignment is a set of partitions. Its topics are sorted by id, their partitions are sorted, and no topic is
+// assignment is a set of partitions. Its topics are sorted by id, their partitions are sorted, and no topic is
 // empty. An assignment is immutable, so members, replies and records can share it.
 type assignment []wire.AssignedTopic
 
@@ -41,7 +41,7 @@ func (a assignment) containsAll(b assignment) bool {
 	return true
 }
 
-// overlaps() reports whether the assignments a and b have a partition in common.
+// overlaps reports whether the assignments a and b have a partition in common.
 func (a assignment) overlaps(b assignment) bool {
 	for _, t := range b {
 		for _, p := range t.Partitions {
@@ -89,7 +89,7 @@ func (a assignment) withinBytes(limit int) assignment {
 	return a
 }
 
-// filter() returns the partitions for which keep() returns true. If these are all partitions, filter() returns the same
+// filter returns the partitions for which keep returns true. If these are all partitions, filter returns the same
 // slice.
 func (a assignment) filter(keep func(wire.TopicPartition) bool) assignment {
 	var kept assignment
@@ -123,7 +123,7 @@ func (a assignment) filter(keep func(wire.TopicPartition) bool) assignment {
 	return kept
 }
 
-// minus() returns the partitions of assignment a that are not in assignment b.
+// minus returns the partitions of assignment a that are not in assignment b.
 func (a assignment) minus(b assignment) assignment {
 	if len(b) == 0 {
 		return a
@@ -131,7 +131,7 @@ func (a assignment) minus(b assignment) assignment {
 	return a.filter(func(tp wire.TopicPartition) bool { return !b.has(tp.Topic, tp.Partition) })
 }
 
-// plus() returns the partitions that are in assignment a or in assignment b.
+// plus returns the partitions that are in assignment a or in assignment b.
 func (a assignment) plus(b assignment) assignment {
 	switch {
 	case len(a) == 0:
@@ -142,7 +142,7 @@ func (a assignment) plus(b assignment) assignment {
 	return normalized(slices.Concat(a, b))
 }
 
-// normalized() converts partitions from a request or a record into an assignment. The input may be unsorted and may
+// normalized converts partitions from a request or a record into an assignment. The input may be unsorted and may
 // contain duplicates. It is copied only if necessary.
 func normalized(topics []wire.AssignedTopic) assignment {
 	if isNormalized(topics) {

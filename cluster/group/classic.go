@@ -188,7 +188,7 @@ func (c *classicGroup) rebalanceAfterRemoval(t *turn, cause rebalanceCause) {
 	}
 }
 
-// cancel() removes a parked call whose connection has ended. While the member waited for the reply, its session could not
+// cancel removes a parked call whose connection has ended. While the member waited for the reply, its session could not
 // expire. So the session starts again now.
 func (c *classicGroup) cancel(t *turn, call Call) {
 	for _, m := range c.members {
@@ -228,7 +228,7 @@ func (c *classicGroup) emitRecord(t *turn) {
 	t.emit(newClassicRecord(c.group.id, c.value()))
 }
 
-// loaded() starts the sessions of members that were read from the log. It also starts a rebalance if the group has too
+// loaded starts the sessions of members that were read from the log. It also starts a rebalance if the group has too
 // many members or no assignments.
 func (c *classicGroup) loaded(t *turn) {
 	for _, m := range c.members {

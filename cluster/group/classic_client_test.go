@@ -42,7 +42,7 @@ func (m *classicClient) protocols() []wire.GroupProtocol {
 	return []wire.GroupProtocol{{Name: name, Metadata: newSubscription(s)}}
 }
 
-// join() sends JoinGroup, and handles the reply if there is one already.
+// join sends JoinGroup, and handles the reply if there is one already.
 func (m *classicClient) join() {
 	m.h.t.Helper()
 	if !m.cooperative {
@@ -96,7 +96,7 @@ func (m *classicClient) handleReply(reply wire.GroupReply) {
 	}
 }
 
-// sync() sends SyncGroup. The leader of a classic group assigns the partitions to the members in turn.
+// sync sends SyncGroup. The leader of a classic group assigns the partitions to the members in turn.
 func (m *classicClient) sync() {
 	m.h.t.Helper()
 	q := &wire.SyncGroup{Group: "g", Generation: m.generation, Member: m.id, Instance: m.instance}
@@ -116,7 +116,7 @@ func (m *classicClient) sync() {
 	m.handleReply(reply)
 }
 
-// heartbeat() sends Heartbeat, and joins again if the reply requires it.
+// heartbeat sends Heartbeat, and joins again if the reply requires it.
 func (m *classicClient) heartbeat() {
 	m.h.t.Helper()
 	if m.joinCall != 0 || m.syncCall != 0 {
@@ -198,7 +198,7 @@ func (m *classicClient) commit() error {
 	return reply.Errs[0]
 }
 
-// deliver() passes replies to the clients that wait for them.
+// deliver passes replies to the clients that wait for them.
 func (h *consumerHarness) deliver(members ...*classicClient) {
 	h.t.Helper()
 	for again := true; again; {

@@ -16,7 +16,7 @@ func (c *classicGroup) renewSession(t *turn, m *classicMember) {
 // heartbeats meanwhile. A new member can expire even then, because the client may have disconnected without notice.
 func (m *classicMember) awaitsReply() bool { return m.joinCall != 0 && !m.isNew || m.syncCall != 0 }
 
-// deadline() returns the time of the next call of tick.
+// deadline returns the time of the next call of tick.
 func (c *classicGroup) deadline() time.Time {
 	due := earlier(c.joinDeadline, c.syncDeadline)
 	for _, e := range c.pending {
@@ -30,7 +30,7 @@ func (c *classicGroup) deadline() time.Time {
 	return due
 }
 
-// tick() removes members whose session has expired, and ends phases of a rebalance whose deadline has passed.
+// tick removes members whose session has expired, and ends phases of a rebalance whose deadline has passed.
 func (c *classicGroup) tick(t *turn) {
 	c.expirePending(t)
 	c.expireSessions(t)

@@ -2,7 +2,7 @@ package group
 
 import "github.com/troupe-mq/troupe/wire"
 
-// heartbeat() handles Heartbeat, which renews the member's session. The reply tells the member whether it must join
+// heartbeat handles Heartbeat, which renews the member's session. The reply tells the member whether it must join
 // again.
 func (g *Group) heartbeat(t *turn, q *wire.GroupHeartbeat, call Call) {
 	switch {

@@ -28,7 +28,7 @@ func (c *classicGroup) noteRebalanceStart(t *turn, cause rebalanceCause) {
 	}
 }
 
-// forEachAssigned calls do() for each partition that is assigned to a consumer.
+// forEachAssigned calls do for each partition that is assigned to a consumer.
 func (c *classicGroup) forEachAssigned(m *classicMember, do func(topic string, partition int32)) {
 	if c.protocolType != consumerProtocolType {
 		return

@@ -28,7 +28,7 @@ func (c *Config) memberIDFor(name string) wire.MemberID {
 	return c.NewMemberID(stringWithinBytes(name, maxNameBytes))
 }
 
-// join() handles JoinGroup, the first phase of a rebalance.
+// join handles JoinGroup, the first phase of a rebalance.
 func (g *Group) join(t *turn, q *wire.JoinGroup, call Call) {
 	if err := g.config.checkJoin(q); err != nil {
 		t.answer(call, &wire.JoinedGroup{Err: err, Member: q.Member})

@@ -5,7 +5,7 @@ import "github.com/troupe-mq/troupe/wire"
 // maxLeaving limits the number of members that one LeaveGroup can remove.
 const maxLeaving = 10_000
 
-// leave() handles LeaveGroup, from members themselves or from an operator's tool.
+// leave handles LeaveGroup, from members themselves or from an operator's tool.
 func (g *Group) leave(t *turn, q *wire.LeaveGroup, call Call) {
 	switch {
 	case len(q.Members) > maxLeaving:

@@ -275,7 +275,7 @@ func (m *classicModel) handleError(c *modelClient, reply wire.GroupReply, err er
 	}
 }
 
-// check() checks that no partition has two owners that can commit, and that a fetch returns the last committed offsets.
+// check checks that no partition has two owners that can commit, and that a fetch returns the last committed offsets.
 func (m *classicModel) check() {
 	m.t.Helper()
 	owners := map[int32]*modelClient{}

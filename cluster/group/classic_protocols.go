@@ -20,7 +20,7 @@ func protocolBytes(protocols []wire.GroupProtocol) (size int) {
 	return size
 }
 
-// supports() reports whether a joining member offers a protocol that all members of the group support.
+// supports reports whether a joining member offers a protocol that all members of the group support.
 func (c *classicGroup) supports(q *wire.JoinGroup) bool {
 	if q.ProtocolType == "" || len(q.Protocols) == 0 {
 		return false
@@ -52,7 +52,7 @@ func (m *classicMember) supports(protocol string) bool {
 	return ok
 }
 
-// metadata() returns the member's metadata for a protocol.
+// metadata returns the member's metadata for a protocol.
 func (m *classicMember) metadata(protocol string) ([]byte, bool) {
 	for _, p := range m.protocols {
 		if p.Name == protocol {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// sync() handles SyncGroup, the second phase of a rebalance.
+// sync handles SyncGroup, the second phase of a rebalance.
 func (g *Group) sync(t *turn, q *wire.SyncGroup, call Call) {
 	switch {
 	case g.classic != nil:

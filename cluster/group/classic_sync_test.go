@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// completing() brings a new group of n members into the state CompletingRebalance: all have joined, and none has sent
+// completing brings a new group of n members into the state CompletingRebalance: all have joined, and none has sent
 // SyncGroup. It returns the members, beginning with the group's leader.
 func (h *harness) completing(n int) []wire.MemberID {
 	h.t.Helper()

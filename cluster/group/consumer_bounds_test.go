@@ -21,7 +21,7 @@ func recordsSize(records []Record) (size int) {
 	return size
 }
 
-// fill() adds members until the group rejects one, and returns their number.
+// fill adds members until the group rejects one, and returns their number.
 func (h *consumerHarness) fill(name string) int {
 	h.t.Helper()
 	for n := range 1500 {

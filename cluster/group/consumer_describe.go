@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// describe() adds the details of a consumer group to its description.
+// describe adds the details of a consumer group to its description.
 func (c *consumerGroup) describe(t *turn, d *wire.GroupDescription) {
 	d.Epoch, d.AssignmentEpoch = c.epoch, c.assignmentEpoch
 	d.Protocol = c.preferredAssignor()

@@ -2,7 +2,7 @@ package group
 
 import "time"
 
-// tick() removes members that missed a deadline. It also continues to match topics with the patterns of subscriptions, if an
+// tick removes members that missed a deadline. It also continues to match topics with the patterns of subscriptions, if an
 // earlier turn has not finished the matching.
 func (c *consumerGroup) tick(t *turn) {
 	if c.subs.unfinished {

@@ -49,7 +49,7 @@ func (h *consumerHarness) config(change func(*Config)) Config {
 
 func (h *consumerHarness) configure(change func(*Config)) { h.g.Configure(h.config(change)) }
 
-// apply() stores the records and answers of an event.
+// apply stores the records and answers of an event.
 func (h *consumerHarness) apply(e Effects) {
 	h.t.Helper()
 	h.last = e
@@ -64,7 +64,7 @@ func (h *consumerHarness) apply(e Effects) {
 	}
 }
 
-// ask() sends a request and returns the reply, or nil if there is none yet.
+// ask sends a request and returns the reply, or nil if there is none yet.
 func (h *consumerHarness) ask(q wire.GroupRequest) wire.GroupReply {
 	h.t.Helper()
 	h.call++
@@ -79,7 +79,7 @@ func (h *consumerHarness) takeReply(call Call) wire.GroupReply {
 	return reply
 }
 
-// advance() advances the clock. It calls Tick at each deadline of the group that passes, and once more at the end.
+// advance advances the clock. It calls Tick at each deadline of the group that passes, and once more at the end.
 func (h *consumerHarness) advance(d time.Duration) {
 	h.t.Helper()
 	end := h.now.Add(d)
@@ -98,7 +98,7 @@ func (h *consumerHarness) setTopics(topics map[string]int) {
 	h.apply(h.g.TopicsChanged(h.view, h.now))
 }
 
-// failover() lets another coordinator load the group.
+// failover lets another coordinator load the group.
 func (h *consumerHarness) failover() {
 	h.t.Helper()
 	config := *h.g.config
@@ -107,7 +107,7 @@ func (h *consumerHarness) failover() {
 	h.apply(h.g.Loaded(h.view, h.now))
 }
 
-// replay() returns the group as another coordinator loads it from a log.
+// replay returns the group as another coordinator loads it from a log.
 func (h *consumerHarness) replay(log []Record) *Group {
 	h.t.Helper()
 	g := New("g", *h.g.config)
@@ -188,13 +188,13 @@ func (m *consumerClient) withInstance(instance string) *consumerClient {
 	return m
 }
 
-// as() sets the principal of the client.
+// as sets the principal of the client.
 func (m *consumerClient) as(p wire.Principal) *consumerClient {
 	m.principal = p
 	return m
 }
 
-// join() sends a heartbeat with epoch 0.
+// join sends a heartbeat with epoch 0.
 func (m *consumerClient) join() *consumerClient {
 	m.h.t.Helper()
 	m.owned, m.epoch = nil, 0
@@ -230,19 +230,19 @@ func (m *consumerClient) send(q *wire.ConsumerHeartbeat) *wire.ConsumerHeartbeat
 	return reply
 }
 
-// leave() leaves the group permanently.
+// leave leaves the group permanently.
 func (m *consumerClient) leave() {
 	m.h.t.Helper()
 	m.send(m.request(wire.MemberLeaves))
 }
 
-// pause() leaves the group temporarily, as a static member.
+// pause leaves the group temporarily, as a static member.
 func (m *consumerClient) pause() *wire.ConsumerHeartbeatReply {
 	m.h.t.Helper()
 	return m.send(m.request(wire.StaticMemberPauses))
 }
 
-// heartbeat() sends a heartbeat with the owned partitions.
+// heartbeat sends a heartbeat with the owned partitions.
 func (m *consumerClient) heartbeat() *wire.ConsumerHeartbeatReply {
 	m.h.t.Helper()
 	q := m.request(m.epoch)
@@ -253,7 +253,7 @@ func (m *consumerClient) heartbeat() *wire.ConsumerHeartbeatReply {
 // adoptAssignment revokes and takes over partitions according to the last assignment.
 func (m *consumerClient) adoptAssignment() { m.owned = m.assigned }
 
-// stabilize() lets the members send heartbeats until the group is stable.
+// stabilize lets the members send heartbeats until the group is stable.
 func (h *consumerHarness) stabilize(members ...*consumerClient) {
 	h.t.Helper()
 	for range 20 {
@@ -278,7 +278,7 @@ func (m *consumerClient) wantError(code wire.ErrorCode) {
 	}
 }
 
-// commit() sends an OffsetCommit request for all partitions of topic t that the member owns.
+// commit sends an OffsetCommit request for all partitions of topic t that the member owns.
 func (m *consumerClient) commit() error {
 	m.h.t.Helper()
 	q := &wire.CommitOffsets{Group: "g", Member: m.id, Generation: wire.GenerationID(m.epoch), Modern: true}
@@ -292,7 +292,7 @@ func (m *consumerClient) commit() error {
 	return errors.Join(append(reply.Errs, reply.Err)...)
 }
 
-// target() returns the member's target assignment.
+// target returns the member's target assignment.
 func (m *consumerClient) target() assignment { return m.h.g.consumer.byID[m.id].target }
 
 func (m *consumerClient) wantPartitions(partitions ...int32) {

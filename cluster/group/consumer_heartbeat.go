@@ -104,7 +104,7 @@ func (g *Group) ensureConsumerGroup(t *turn) error {
 	return nil
 }
 
-// heartbeat() handles the heartbeat of a member that joins or that is already in the group. If this request has converted a
+// heartbeat handles the heartbeat of a member that joins or that is already in the group. If this request has converted a
 // classic group with members into a consumer group, the parameter "migrates" is true.
 func (c *consumerGroup) heartbeat(t *turn, q *wire.ConsumerHeartbeat, migrates bool) (*wire.ConsumerHeartbeatReply, error) {
 	owned := normalized(q.Owned)
@@ -246,7 +246,7 @@ func (c *consumerGroup) updateFromHeartbeat(t *turn, m *consumerMember, q *wire.
 	c.subs.renewed(m, q.Caller)
 }
 
-// milliseconds() returns a timeout in milliseconds, at least 1.
+// milliseconds returns a timeout in milliseconds, at least 1.
 func milliseconds(d time.Duration) int32 {
 	return int32(min(max(d.Milliseconds(), 1), math.MaxInt32))
 }
@@ -273,8 +273,8 @@ func (c *consumerGroup) updateMetadata(t *turn, m *consumerMember, metadata memb
 	t.emit(newMemberRecord(c.group.id, m.id, m.metadata))
 }
 
-// advance() continues the rebalance when a member has sent a request. A cause for a rebalance begins a new epoch of the
-// group. If this epoch has no targets yet, advance() computes them. Then advance() brings the member one step closer to its
+// advance continues the rebalance when a member has sent a request. A cause for a rebalance begins a new epoch of the
+// group. If this epoch has no targets yet, advance computes them. Then advance brings the member one step closer to its
 // target. If the request did not list the owned partitions, the parameter "reported" is false.
 func (c *consumerGroup) advance(t *turn, m *consumerMember, cause rebalanceCause, owned assignment, reported bool) {
 	if c.subs.updateTopics() && cause.trigger == "" {

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// leave() handles the last heartbeat of a member. A member that leaves is removed. A static member can also pause: until its
+// leave handles the last heartbeat of a member. A member that leaves is removed. A static member can also pause: until its
 // session expires, its partitions wait for a new member with the same instance id.
 func (c *consumerGroup) leave(t *turn, q *wire.ConsumerHeartbeat) (*wire.ConsumerHeartbeatReply, error) {
 	m, err := c.findMember(q.Member, q.Instance)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// reconcile() brings a member one step closer to its target:
+// reconcile brings a member one step closer to its target:
 //
 //	it owns partitions outside its target      -> it must revoke them, and receives nothing new: UNREVOKED_PARTITIONS
 //	it has revoked them                        -> it gets the group's epoch and the free partitions of its target
@@ -130,7 +130,7 @@ func (c *consumerGroup) removeMember(t *turn, m *consumerMember, until time.Time
 	}
 }
 
-// equal() reports whether two members have the same metadata. The topics of both must be sorted.
+// equal reports whether two members have the same metadata. The topics of both must be sorted.
 func (v *memberMetadata) equal(o *memberMetadata) bool {
 	return v.instance == o.instance && v.rack == o.rack && v.clientID == o.clientID && v.clientHost == o.clientHost &&
 		v.pattern == o.pattern && v.rebalanceTimeout == o.rebalanceTimeout && v.assignor == o.assignor &&

@@ -47,7 +47,7 @@ func (c *consumerGroup) replay(key recordKey, value []byte) error {
 	}
 }
 
-// loaded() computes the derived state after all records were replayed, and starts the sessions of the members.
+// loaded computes the derived state after all records were replayed, and starts the sessions of the members.
 func (c *consumerGroup) loaded(t *turn) {
 	ids := slices.Sorted(maps.Keys(c.byID))
 	for _, id := range ids {

@@ -90,7 +90,7 @@ func TestNewCoordinatorDetectsTopicChange(t *testing.T) {
 	m.wantPartitions(0, 1)
 }
 
-// The type describers allows each principal to describe some topics.
+// describers allows each principal to describe some topics.
 type describers struct {
 	wire.Access // nil: the rules of groups call only Allows
 

@@ -25,7 +25,7 @@ func (g *Group) Listed() wire.ListedGroup {
 	return l
 }
 
-// describe() handles DescribeGroups. The actor adds the coordinator's broker id.
+// describe handles DescribeGroups. The actor adds the coordinator's broker id.
 func (g *Group) describe(t *turn) *wire.GroupDescription {
 	if g.gone() {
 		return &wire.GroupDescription{
@@ -41,7 +41,7 @@ func (g *Group) describe(t *turn) *wire.GroupDescription {
 	return d
 }
 
-// describe() adds the details of a classic group to its description. As in Kafka, the chosen protocol and the members'
+// describe adds the details of a classic group to its description. As in Kafka, the chosen protocol and the members'
 // metadata for this protocol are included only while the group is stable. Assignments are always included, because members
 // may still use their last assignments.
 func (c *classicGroup) describe(t *turn, d *wire.GroupDescription) {

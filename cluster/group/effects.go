@@ -46,7 +46,7 @@ type Effects struct {
 	Expired []wire.MemberID
 }
 
-// The type turn is the handling of one event: its input, and the effects collected so far.
+// turn is the handling of one event: its input, and the effects collected so far.
 type turn struct {
 	view    wire.View
 	now     time.Time
@@ -65,11 +65,11 @@ const (
 	maxTurnBytes   = 8 << 20
 )
 
-// full() reports whether the turn has reached maxTurnRecords or maxTurnBytes. Records that can wait are then left to a later
+// full reports whether the turn has reached maxTurnRecords or maxTurnBytes. Records that can wait are then left to a later
 // turn.
 func (t *turn) full() bool { return len(t.records) >= maxTurnRecords || t.size >= maxTurnBytes }
 
-// emit() adds records to the effects. By the end of the turn, the state of the group must equal the result of replaying all its records.
+// emit adds records to the effects. By the end of the turn, the state of the group must equal the result of replaying all its records.
 func (t *turn) emit(records ...Record) {
 	t.records = append(t.records, records...)
 	for _, r := range records {
@@ -92,7 +92,7 @@ func (t *turn) emitPending(r Record, of namedPartition) {
 	t.size += len(r.Key) + len(r.Value)
 }
 
-// answer() adds the reply to a call. Call 0 is ignored.
+// answer adds the reply to a call. Call 0 is ignored.
 func (t *turn) answer(call Call, reply wire.GroupReply) {
 	if call != 0 {
 		t.answers = append(t.answers, Answer{Call: call, Reply: reply})

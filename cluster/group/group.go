@@ -24,7 +24,7 @@ type Group struct {
 	history history
 }
 
-// The type protocol has the part of a group's state that depends on the group protocol, such as the members. It is a
+// protocol has the part of a group's state that depends on the group protocol, such as the members. It is a
 // *classicGroup, a *consumerGroup, a *streamsGroup or a *shareGroup.
 type protocol interface {
 	size() int // number of members
@@ -37,7 +37,7 @@ type protocol interface {
 	emitTombstones(t *turn)
 }
 
-// protocol() returns the state for the group protocol that the group uses, or nil for a group that has only offsets.
+// protocol returns the state for the group protocol that the group uses, or nil for a group that has only offsets.
 func (g *Group) protocol() protocol {
 	switch {
 	case g.classic != nil:
@@ -124,7 +124,7 @@ func replayMembers[S interface {
 	return nil
 }
 
-// replayValue calls set() with the value of a record, or with the zero value for a tombstone. It does not call set() if the value
+// replayValue calls set with the value of a record, or with the zero value for a tombstone. It does not call set if the value
 // is malformed.
 func replayValue[T any](value []byte, read func([]byte) (T, error), set func(T)) error {
 	var v T
@@ -247,7 +247,7 @@ func (g *Group) Tick(view wire.View, now time.Time) Effects {
 	return g.effects(t)
 }
 
-// effects() returns the effects that the group has collected while it handled one event.
+// effects returns the effects that the group has collected while it handled one event.
 func (g *Group) effects(t *turn) Effects {
 	if g.classic != nil && g.classic.isDiscardable() {
 		g.classic = nil
@@ -268,7 +268,7 @@ func (g *Group) effects(t *turn) Effects {
 	}
 }
 
-// deadline() returns the time of the next call of Tick.
+// deadline returns the time of the next call of Tick.
 func (g *Group) deadline() time.Time {
 	return earlier(g.offsets.nextExpiry, g.membersDeadline())
 }
@@ -281,7 +281,7 @@ func (g *Group) membersDeadline() time.Time {
 	return time.Time{}
 }
 
-// earlier() returns the earlier of two times. A zero time means never.
+// earlier returns the earlier of two times. A zero time means never.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b
@@ -289,14 +289,14 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// reached() reports whether a deadline has passed. The zero time is no deadline.
+// reached reports whether a deadline has passed. The zero time is no deadline.
 func reached(due, now time.Time) bool { return !due.IsZero() && !now.Before(due) }
 
 func (g *Group) gone() bool {
 	return g.protocol() == nil && g.offsets.isEmpty() && g.history.isEmpty()
 }
 
-// empty() reports whether the group has no members.
+// empty reports whether the group has no members.
 func (g *Group) empty() bool { return g.memberCount() == 0 }
 
 func (g *Group) memberCount() int {
@@ -306,7 +306,7 @@ func (g *Group) memberCount() int {
 	return 0
 }
 
-// state() returns the group's state as tools show it. A group that has only offsets is Empty.
+// state returns the group's state as tools show it. A group that has only offsets is Empty.
 func (g *Group) state() wire.GroupState {
 	switch p := g.protocol(); {
 	case p != nil:

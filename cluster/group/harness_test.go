@@ -22,7 +22,7 @@ func seedCount(all int) int {
 	return all / 10
 }
 
-// The type harness drives one group in a test. It has the clock, the log, and the answers. After each event it checks that
+// harness drives one group in a test. It has the clock, the log, and the answers. After each event it checks that
 // every call was answered at most once and that the state equals the replayed log.
 type harness struct {
 	t         *testing.T
@@ -44,7 +44,7 @@ type harness struct {
 	skipReplayCheck  bool   // omits the comparison with the replayed log, which is slow
 
 	appending   []*PendingCommit // commits in transactions whose records the log has neither accepted nor refused yet
-	holdPending bool             // pending commits have no outcome until the test calls settle() or failover()
+	holdPending bool             // pending commits have no outcome until the test calls settle or failover
 }
 
 func newHarness(t *testing.T, adjust ...func(*Config)) *harness {
@@ -68,7 +68,7 @@ func newHarness(t *testing.T, adjust ...func(*Config)) *harness {
 	return h
 }
 
-// apply() stores the records and answers of an event, and checks them.
+// apply stores the records and answers of an event, and checks them.
 func (h *harness) apply(e Effects) {
 	h.t.Helper()
 	h.log.add(e.Records)
@@ -105,7 +105,7 @@ func (h *harness) apply(e Effects) {
 	}
 }
 
-// settle() takes the first commit out of h.appending, and reports its outcome to the group.
+// settle takes the first commit out of h.appending, and reports its outcome to the group.
 func (h *harness) settle(err error) {
 	h.t.Helper()
 	c := h.appending[0]
@@ -182,7 +182,7 @@ func (h *harness) checkOffsets() {
 	}
 }
 
-// compacted() returns a log with only the last record of each key.
+// compacted returns a log with only the last record of each key.
 func compacted(log []Record) []Record {
 	last := map[string]int{}
 	for i, r := range log {
@@ -232,7 +232,7 @@ func persistedState(g *Group) string {
 	return b.String()
 }
 
-// call() sends a request and returns the number of the call.
+// call sends a request and returns the number of the call.
 func (h *harness) call(q wire.GroupRequest) Call {
 	h.t.Helper()
 	h.calls++
@@ -251,7 +251,7 @@ func replyTo[R wire.GroupReply](h *harness, call Call) R {
 	return reply
 }
 
-// ask() sends a request that is answered at once, and returns the reply.
+// ask sends a request that is answered at once, and returns the reply.
 func ask[R wire.GroupReply](h *harness, q wire.GroupRequest) R {
 	h.t.Helper()
 	return replyTo[R](h, h.call(q))
@@ -267,7 +267,7 @@ func (h *harness) wantParked(calls ...Call) {
 	}
 }
 
-// advance() advances the clock, and calls Tick at each deadline of the group in this time.
+// advance advances the clock, and calls Tick at each deadline of the group in this time.
 func (h *harness) advance(wait time.Duration) {
 	h.t.Helper()
 	end := h.now.Add(wait)
@@ -283,7 +283,7 @@ func (h *harness) advance(wait time.Duration) {
 	h.now = end
 }
 
-// failover() lets the log accept all pending commits. Then another coordinator loads the group.
+// failover lets the log accept all pending commits. Then another coordinator loads the group.
 func (h *harness) failover() {
 	h.t.Helper()
 	for _, c := range h.appending {
@@ -378,7 +378,7 @@ func (h *harness) formGroup(n int) []wire.MemberID {
 	return h.stabilize(calls)
 }
 
-// stabilize() completes the rebalance of the members that joined with these calls, and returns the ids of the members.
+// stabilize completes the rebalance of the members that joined with these calls, and returns the ids of the members.
 func (h *harness) stabilize(calls []Call) []wire.MemberID {
 	h.t.Helper()
 	h.advance(h.config.InitialRebalanceDelay * 3)
@@ -428,7 +428,7 @@ func (h *harness) heartbeat(m wire.MemberID) error {
 	return ask[*wire.GroupHeartbeatReply](h, &wire.GroupHeartbeat{Group: "g", Generation: h.generation(), Member: m}).Err
 }
 
-// commit() commits an offset of partition 0 of topic orders.
+// commit commits an offset of partition 0 of topic orders.
 func (h *harness) commit(m wire.MemberID, offset int64) error {
 	h.t.Helper()
 	reply := ask[*wire.CommittedOffsets](h, &wire.CommitOffsets{
@@ -438,7 +438,7 @@ func (h *harness) commit(m wire.MemberID, offset int64) error {
 	return errors.Join(slices.Concat([]error{reply.Err}, reply.Errs)...)
 }
 
-// committed() returns the committed offset of a partition of topic orders.
+// committed returns the committed offset of a partition of topic orders.
 func (h *harness) committed(partition int32) wire.Offset {
 	h.t.Helper()
 	reply := ask[*wire.FetchedOffsets](h, &wire.FetchOffsets{

@@ -19,7 +19,7 @@ const (
 	maxDetailBytes = 256
 )
 
-// The type history has the finished rebalances of a group and the present one. All groups except share groups report events to their
+// history has the finished rebalances of a group and the present one. All groups except share groups report events to their
 // history, with these methods:
 //
 //	begin     a rebalance has begun
@@ -45,7 +45,7 @@ type pastRebalance struct {
 	value  []byte
 }
 
-// The type rebalancing is the present rebalance.
+// rebalancing is the present rebalance.
 type rebalancing struct {
 	wire.Rebalance
 
@@ -59,7 +59,7 @@ type namedPartition struct {
 	partition int32
 }
 
-// The type holder is the owner of a partition, or its last owner.
+// holder is the owner of a partition, or its last owner.
 type holder struct {
 	member    wire.MemberID
 	revokedAt time.Time // when the member revoked the partition; zero if the member still owns it
@@ -67,7 +67,7 @@ type holder struct {
 
 func (h *history) isEmpty() bool { return len(h.past) == 0 && h.ongoing == nil }
 
-// begin() starts a rebalance with the cause in r. If another rebalance is in progress, begin first ends that rebalance as
+// begin starts a rebalance with the cause in r. If another rebalance is in progress, begin first ends that rebalance as
 // incomplete.
 func (h *history) begin(t *turn, group wire.GroupID, r wire.Rebalance) {
 	if h.ongoing != nil {
@@ -97,7 +97,7 @@ func stringWithinBytes(s string, limit int) string {
 	return s[:limit]
 }
 
-// owned() is called for a partition that a member owned when the rebalance began. A classic group reports all such
+// owned is called for a partition that a member owned when the rebalance began. A classic group reports all such
 // partitions. Consumer groups and Streams groups report only those that a member has lost.
 func (h *history) owned(topic string, partition int32, by wire.MemberID) {
 	if h.ongoing == nil {
@@ -110,7 +110,7 @@ func (h *history) owned(topic string, partition int32, by wire.MemberID) {
 	h.ongoing.byMember[by] = append(h.ongoing.byMember[by], p)
 }
 
-// waited() is called after the group has waited for a member.
+// waited is called after the group has waited for a member.
 func (h *history) waited(member wire.MemberID, took time.Duration) {
 	if h.ongoing != nil && took > h.ongoing.SlowestTook {
 		h.ongoing.Slowest, h.ongoing.SlowestTook = member, took
@@ -124,7 +124,7 @@ func (h *history) waitedSinceStart(member wire.MemberID, now time.Time) {
 	}
 }
 
-// revoked() is called when the owner of a partition has revoked the partition.
+// revoked is called when the owner of a partition has revoked the partition.
 func (h *history) revoked(topic string, partition int32, at time.Time) {
 	if h.ongoing == nil {
 		return
@@ -136,7 +136,7 @@ func (h *history) revoked(topic string, partition int32, at time.Time) {
 	}
 }
 
-// revokedAll calls revoked() for the partitions that a member has given up since the rebalance began. keeps() reports
+// revokedAll calls revoked for the partitions that a member has given up since the rebalance began. keeps reports
 // whether the member still owns a partition.
 func (h *history) revokedAll(by wire.MemberID, keeps func(topic string, partition int32) bool, at time.Time) {
 	if h.ongoing == nil {
@@ -150,7 +150,7 @@ func (h *history) revokedAll(by wire.MemberID, keeps func(topic string, partitio
 }
 
 // revokedRest is called at the end of a rebalance of a classic group. It begins the pause of each partition that no longer
-// has an owner. The caller must first call assigned() for each partition that has an owner.
+// has an owner. The caller must first call assigned for each partition that has an owner.
 func (h *history) revokedRest(at time.Time) {
 	if h.ongoing == nil {
 		return
@@ -160,7 +160,7 @@ func (h *history) revokedRest(at time.Time) {
 	}
 }
 
-// departed() is called when a member has lost a partition, for example because the member has left. The parameter "at"
+// departed is called when a member has lost a partition, for example because the member has left. The parameter "at"
 // is the time when the member last owned the partition.
 func (h *history) departed(topic string, partition int32, by wire.MemberID, at time.Time) {
 	p := namedPartition{topic, partition}
@@ -174,7 +174,7 @@ func (h *history) departed(topic string, partition int32, by wire.MemberID, at t
 	h.unowned[p] = holder{member: by, revokedAt: at}
 }
 
-// assigned() is called when a member has received a partition. If the partition had no previous owner, the history records no pause.
+// assigned is called when a member has received a partition. If the partition had no previous owner, the history records no pause.
 func (h *history) assigned(topic string, partition int32, by wire.MemberID, at time.Time) {
 	if h.ongoing == nil {
 		return
@@ -195,7 +195,7 @@ func (h *history) assigned(topic string, partition int32, by wire.MemberID, at t
 	}
 }
 
-// renamed() is called when a static member has got a new member id.
+// renamed is called when a static member has got a new member id.
 func (h *history) renamed(from, to wire.MemberID) {
 	if h.ongoing == nil {
 		return
@@ -210,7 +210,7 @@ func (h *history) renamed(from, to wire.MemberID) {
 	delete(h.ongoing.byMember, from)
 }
 
-// finish() ends the present rebalance and writes it to the log. The revoked partitions that still have no owner move to
+// finish ends the present rebalance and writes it to the log. The revoked partitions that still have no owner move to
 // history.unowned, unless the group has no members left.
 func (h *history) finish(t *turn, group wire.GroupID, generation int32, members int, complete bool) {
 	r := h.ongoing
@@ -250,7 +250,7 @@ func longestPauses(pauses []wire.PartitionPause) []wire.PartitionPause {
 	return pauses
 }
 
-// put() stores the record of a rebalance.
+// put stores the record of a rebalance.
 func (h *history) put(number int64, value []byte) {
 	h.dropSlot(slotOf(number))
 	i, _ := slices.BinarySearchFunc(h.past, number, func(p pastRebalance, n int64) int { return cmp.Compare(p.number, n) })
@@ -264,7 +264,7 @@ func (h *history) dropSlot(slot int32) {
 
 func slotOf(number int64) int32 { return int32(number % historySlots) }
 
-// replay() replays the record of a rebalance, or its tombstone.
+// replay replays the record of a rebalance, or its tombstone.
 func (h *history) replay(key recordKey, value []byte) error {
 	if value == nil {
 		h.dropSlot(key.number)
@@ -286,7 +286,7 @@ func (h *history) deleteAll(t *turn, group wire.GroupID) {
 	*h = history{}
 }
 
-// rebalances() returns the reply to a wire.GroupHistory request. The newest rebalance comes first.
+// rebalances returns the reply to a wire.GroupHistory request. The newest rebalance comes first.
 func (g *Group) rebalances() *wire.GroupRebalances {
 	if g.gone() {
 		return &wire.GroupRebalances{Err: wire.Errorf(wire.GroupIDNotFound, "group %q does not exist", g.id)}

@@ -55,7 +55,7 @@ func rebalancesDiffer(a, b wire.Rebalance) bool {
 		a.Slowest != b.Slowest || a.SlowestTook != b.SlowestTook || a.Moved != b.Moved || a.Complete != b.Complete
 }
 
-// assign() completes a rebalance in which all members have joined. It assigns partitions of the topic "orders".
+// assign completes a rebalance in which all members have joined. It assigns partitions of the topic "orders".
 func (h *harness) assign(leader wire.MemberID, shares map[wire.MemberID][]int32) {
 	h.t.Helper()
 	var assignments []wire.MemberAssignment

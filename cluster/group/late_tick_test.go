@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// stall() advances the clock without ticks, as if the process were suspended. Then it runs one tick,
+// stall advances the clock without ticks, as if the process were suspended. Then it runs one tick,
 // which is late.
 func (h *harness) stall(still time.Duration) {
 	h.t.Helper()

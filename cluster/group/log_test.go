@@ -11,7 +11,7 @@ import (
 // testLog is a partition of the offsets topic with the records of one group.
 type testLog []logged
 
-// The type logged is a record or a marker.
+// logged is a record or a marker.
 type logged struct {
 	Record
 	kind   loggedKind
@@ -42,7 +42,7 @@ func (l *testLog) addPending(c *PendingCommit) {
 	}
 }
 
-// settle() handles the outcome of a PendingCommit.
+// settle handles the outcome of a PendingCommit.
 func (l *testLog) settle(c *PendingCommit, err error) {
 	if err != nil {
 		*l = slices.DeleteFunc(*l, func(r logged) bool { return r.number == c.number })
@@ -67,7 +67,7 @@ func (l *testLog) addMarker(of wire.ProducerID, commit bool) {
 	*l = slices.Insert(*l, at, m)
 }
 
-// compacted() returns the log after compaction. Compaction changes only the part of the log that precedes the first record of an
+// compacted returns the log after compaction. Compaction changes only the part of the log that precedes the first record of an
 // open transaction. There, it removes the records of aborted transactions, and keeps all markers and the last record of each key.
 func (l testLog) compacted() testLog {
 	stable, aborted := len(l), make([]bool, len(l))
@@ -97,7 +97,7 @@ func (l testLog) compacted() testLog {
 	return kept
 }
 
-// offsets() returns the value of the last offset record of each partition. It ignores the records of open and aborted
+// offsets returns the value of the last offset record of each partition. It ignores the records of open and aborted
 // transactions.
 func (l testLog) offsets() map[string][]byte {
 	values, seen, ended := map[string][]byte{}, map[string]bool{}, map[wire.ProducerID]loggedKind{}
@@ -116,7 +116,7 @@ func (l testLog) offsets() map[string][]byte {
 	return values
 }
 
-// replay() applies the log to a group.
+// replay applies the log to a group.
 func (l testLog) replay(t testing.TB, g *Group) {
 	t.Helper()
 	for _, r := range l {

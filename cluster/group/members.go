@@ -40,7 +40,7 @@ type tableMember interface {
 	rebalanceTimeout() time.Duration // how long the member may take to revoke its partitions or tasks
 }
 
-// The type progress says how far a member has come towards its target assignment.
+// progress says how far a member has come towards its target assignment.
 type progress struct {
 	// epoch is the group's epoch that the member has reached. It is 0 for a new member, and wire.StaticMemberPauses
 	// for a static member that left and may return.
@@ -49,7 +49,7 @@ type progress struct {
 	state         memberState
 }
 
-// The type session has the deadlines of a member. The zero time means that there is no deadline.
+// session has the deadlines of a member. The zero time means that there is no deadline.
 type session struct {
 	lastHeartbeat  time.Time // time of the last heartbeat
 	sessionEnd     time.Time // when the session expires
@@ -81,7 +81,7 @@ func (all *memberTable[M]) groupState() wire.GroupState {
 	}
 }
 
-// loggedMember returns the member that a record names, and creates it if necessary. After the replay, loaded() adds the
+// loggedMember returns the member that a record names, and creates it if necessary. After the replay, loaded adds the
 // member to the list of members.
 func (all *memberTable[M]) loggedMember(id wire.MemberID) M {
 	m, known := all.byID[id]
@@ -121,7 +121,7 @@ func (all *memberTable[M]) remove(m M) {
 	}
 }
 
-// find() returns the position of a member id in the list of members.
+// find returns the position of a member id in the list of members.
 func (all *memberTable[M]) find(id wire.MemberID) (position int, found bool) {
 	return slices.BinarySearchFunc(all.members, id, func(m M, id wire.MemberID) int {
 		of, _ := m.ids()
@@ -207,7 +207,7 @@ func (p progress) inEpoch(epoch int32) progress {
 	return p
 }
 
-// paused() returns the progress of a static member that leaves and may return. The member has stopped using everything that it
+// paused returns the progress of a static member that leaves and may return. The member has stopped using everything that it
 // had to revoke.
 func (p progress) paused() progress {
 	p.epoch = wire.StaticMemberPauses
@@ -278,7 +278,7 @@ func (all *memberTable[M]) scheduleTick(at time.Time) {
 	all.nextDeadline = earlier(all.nextDeadline, at)
 }
 
-// deadline() returns when Tick must run next. That Tick may find no member to remove, and only compute the next deadline.
+// deadline returns when Tick must run next. That Tick may find no member to remove, and only compute the next deadline.
 func (all *memberTable[M]) deadline() time.Time {
 	if all.empty() {
 		return time.Time{}
@@ -309,7 +309,7 @@ func (all *memberTable[M]) soonAfterDeadline(now time.Time, m M, planned, config
 	return min(planned, left+later+time.Millisecond)
 }
 
-// overdue() reports whether a member missed a deadline, and the resulting trigger of a rebalance.
+// overdue reports whether a member missed a deadline, and the resulting trigger of a rebalance.
 func (s *session) overdue(now time.Time) (late bool, trigger wire.RebalanceTrigger) {
 	switch {
 	case reached(s.sessionEnd, now):
@@ -321,10 +321,10 @@ func (s *session) overdue(now time.Time) (late bool, trigger wire.RebalanceTrigg
 	}
 }
 
-// deadlines() implements tableMember for all types of members.
+// deadlines implements tableMember for all types of members.
 func (s *session) deadlines() *session { return s }
 
-// first() returns the member's first deadline.
+// first returns the member's first deadline.
 func (s *session) first() time.Time {
 	return earlier(earlier(s.sessionEnd, s.revokeDeadline), earlier(s.joinDeadline, s.syncDeadline))
 }

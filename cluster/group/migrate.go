@@ -32,7 +32,7 @@ func (g *Group) leaveProtocol(t *turn) int32 {
 	return p.lastEpoch()
 }
 
-// upgrade() converts a classic group with members into a consumer group. Members whose JoinGroup or SyncGroup waits for an
+// upgrade converts a classic group with members into a consumer group. Members whose JoinGroup or SyncGroup waits for an
 // answer get an error, and must join again.
 func (g *Group) upgrade(t *turn) error {
 	classic := g.classic
@@ -178,7 +178,7 @@ func (c *consumerGroup) commonProtocol(departing []*consumerMember) string {
 	return ""
 }
 
-// downgrade() converts the group into a classic group of the remaining members. They must join again at once, so that one of
+// downgrade converts the group into a classic group of the remaining members. They must join again at once, so that one of
 // them becomes the leader. The result is false if the group must stay a consumer group, for example because the record of
 // a classic group would be too large.
 func (g *Group) downgrade(t *turn, cause rebalanceCause, departing []*consumerMember) bool {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type offsets has the committed offsets of a group. The groups of one coordinator may have a million offsets.
+// offsets has the committed offsets of a group. The groups of one coordinator may have a million offsets.
 type offsets struct {
 	topics map[string]*topicOffsets // by name; a topic without offsets has no entry
 	// For each producer with an open transaction, the field "transactions" counts the pending offsets of each partition.
@@ -66,7 +66,7 @@ func (c committedOffset) expiresAt() int64 {
 // isEmpty reports whether the group has neither committed nor pending offsets.
 func (o *offsets) isEmpty() bool { return len(o.topics) == 0 }
 
-// replay() replays the record of a committed offset, or its tombstone.
+// replay replays the record of a committed offset, or its tombstone.
 func (o *offsets) replay(key recordKey, value []byte) error {
 	if value == nil {
 		o.removeFromState(o.topics[string(key.name)], key.number)
@@ -84,7 +84,7 @@ func (o *offsets) replay(key recordKey, value []byte) error {
 	return nil
 }
 
-// topic() returns the offsets of a topic, and creates an empty set if necessary.
+// topic returns the offsets of a topic, and creates an empty set if necessary.
 func (o *offsets) topic(name string) *topicOffsets {
 	if o.topics == nil {
 		o.topics = map[string]*topicOffsets{}
@@ -97,7 +97,7 @@ func (o *offsets) topic(name string) *topicOffsets {
 	return topic
 }
 
-// put() stores the value of a record that belongs to no transaction.
+// put stores the value of a record that belongs to no transaction.
 func (o *offsets) put(topic *topicOffsets, partition int32, v offsetValue) committedOffset {
 	for i := range topic.pending[partition] {
 		topic.pending[partition][i].outdated = true
@@ -116,7 +116,7 @@ func newCommittedOffset(v offsetValue) committedOffset {
 	return c
 }
 
-// store() replaces the committed offset of a partition.
+// store replaces the committed offset of a partition.
 func (topic *topicOffsets) store(partition int32, c committedOffset) {
 	replaced, known := topic.partitions[partition]
 	if known {
@@ -183,7 +183,7 @@ func (o *offsets) deleteTopic(t *turn, group wire.GroupID, topic *topicOffsets) 
 	return true
 }
 
-// sorted() returns the topics sorted by name, since effects must not depend on the order of a map.
+// sorted returns the topics sorted by name, since effects must not depend on the order of a map.
 func (o *offsets) sorted() []*topicOffsets { return o.sortedFrom("") }
 
 // sortedFrom returns the topics from a name on, sorted by name.
@@ -198,7 +198,7 @@ func (o *offsets) sortedFrom(name string) []*topicOffsets {
 	return topics
 }
 
-// sorted() returns the partitions with a committed or a pending offset.
+// sorted returns the partitions with a committed or a pending offset.
 func (topic *topicOffsets) sorted() []int32 {
 	partitions := slices.AppendSeq(make([]int32, 0, len(topic.partitions)), maps.Keys(topic.partitions))
 	for p := range topic.pending {
@@ -210,7 +210,7 @@ func (topic *topicOffsets) sorted() []int32 {
 	return partitions
 }
 
-// loaded() finds out which topics exist in the present metadata image.
+// loaded finds out which topics exist in the present metadata image.
 func (o *offsets) loaded(t *turn) {
 	for _, topic := range o.topics {
 		topic.checkDeleted(t.view)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// commit() handles OffsetCommit.
+// commit handles OffsetCommit.
 func (g *Group) commit(t *turn, q *wire.CommitOffsets, call Call) {
 	reply := &wire.CommittedOffsets{Errs: make([]error, len(q.Offsets))}
 	if reply.Err = g.validateCommit(t, q); reply.Err != nil {

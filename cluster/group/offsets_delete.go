@@ -47,7 +47,7 @@ type topicSet struct {
 
 func (s topicSet) has(topic string) bool { return s.all || s.names[topic] }
 
-// subscribed() returns the topics that members are subscribed to.
+// subscribed returns the topics that members are subscribed to.
 func (g *Group) subscribed() topicSet {
 	switch {
 	case g.classic != nil:
@@ -61,7 +61,7 @@ func (g *Group) subscribed() topicSet {
 	}
 }
 
-// subscribed() reads the subscriptions of the members. If a subscription cannot be read, it returns all topics.
+// subscribed reads the subscriptions of the members. If a subscription cannot be read, it returns all topics.
 func (c *classicGroup) subscribed() topicSet {
 	topics := topicSet{names: map[string]bool{}}
 	for _, m := range c.members {
@@ -80,7 +80,7 @@ func (c *classicGroup) subscribed() topicSet {
 	return topics
 }
 
-// subscribed() returns the topics that members are subscribed to by name or by pattern. While a pattern is still being
+// subscribed returns the topics that members are subscribed to by name or by pattern. While a pattern is still being
 // matched, it returns all topics.
 func (c *consumerGroup) subscribed() topicSet {
 	topics := topicSet{all: c.subs.unfinished, names: map[string]bool{}}

@@ -17,7 +17,7 @@ const (
 	maxFetchedBytes = 32 << 20
 )
 
-// fetch() handles OffsetFetch. An unknown group has no committed offsets, which is no error.
+// fetch handles OffsetFetch. An unknown group has no committed offsets, which is no error.
 func (g *Group) fetch(t *turn, q *wire.FetchOffsets) *wire.FetchedOffsets {
 	if g.consumer != nil {
 		if err := g.consumer.validateFetch(q); err != nil {
@@ -55,7 +55,7 @@ func (g *Group) fetch(t *turn, q *wire.FetchOffsets) *wire.FetchedOffsets {
 	return reply
 }
 
-// page() returns as many offsets as fit into one reply, sorted by topic name and partition number. It begins after the given
+// page returns as many offsets as fit into one reply, sorted by topic name and partition number. It begins after the given
 // partition.
 func (o *offsets) page(view wire.View, after wire.TopicNamePartition, stable bool) *wire.FetchedOffsets {
 	reply, bytes := &wire.FetchedOffsets{}, 0

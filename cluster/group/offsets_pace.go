@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type pace sums up the commits of about the last minute for one partition. It is small, since a coordinator can have a million
+// pace sums up the commits of about the last minute for one partition. It is small, since a coordinator can have a million
 // offsets.
 type pace struct {
 	records uint32 // how far the committed offset has moved
@@ -23,7 +23,7 @@ const (
 	maxPaceGap = 60 * paceMillis
 )
 
-// next() returns the pace after a commit, which replaces one committed offset by another.
+// next returns the pace after a commit, which replaces one committed offset by another.
 func (p pace) next(replaced, by *committedOffset) pace {
 	records, millis := by.offset-replaced.offset, by.committedAt-replaced.committedAt
 	if records < 0 || millis < 0 || millis > maxPaceGap { // the offset was reset, or the group was stopped

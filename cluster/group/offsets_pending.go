@@ -60,7 +60,7 @@ func (g *Group) validateTransactionalCommit(t *turn, q *wire.CommitOffsets) erro
 	return abortable(g.validateMemberCommit(t, q))
 }
 
-// abortable() replaces an error that producers treat as fatal. The producer gets ILLEGAL_GENERATION instead, and aborts its
+// abortable replaces an error that producers treat as fatal. The producer gets ILLEGAL_GENERATION instead, and aborts its
 // transaction.
 func abortable(err error) error {
 	switch wire.Code(err) {
@@ -102,7 +102,7 @@ func (o *offsets) addPending(topic *topicOffsets, partition int32, v offsetValue
 	return c
 }
 
-// removePending removes the pending offsets of a partition for which remove() returns true.
+// removePending removes the pending offsets of a partition for which remove returns true.
 func (o *offsets) removePending(topic *topicOffsets, partition int32, remove func(*pendingOffset) bool) {
 	at, list := namedPartition{topic.name, partition}, topic.pending[partition]
 	kept := list[:0]
@@ -156,7 +156,7 @@ func (o *offsets) replayPending(key recordKey, value []byte, of wire.ProducerID)
 	return nil
 }
 
-// end() ends the transaction of a producer. Offsets whose records are still being appended belong to the next transaction,
+// end ends the transaction of a producer. Offsets whose records are still being appended belong to the next transaction,
 // because these records follow the marker in the log.
 func (o *offsets) end(of wire.ProducerID, commit bool) {
 	for at := range o.transactions[of] {

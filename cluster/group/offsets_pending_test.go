@@ -129,7 +129,7 @@ func TestRefusedCommitChangesNothing(t *testing.T) {
 	h.settle(wire.InvalidTxnState)
 	wantError(t, refusal.Errs[0], wire.InvalidTxnState)
 	wantError(t, refusal.Errs[1], wire.UnknownTopicOrPartition)
-	// The Group prepares its reply as if the append succeeded. If the leader refuses the append, the group's actor sends the result of Refusal() instead.
+	// The Group prepares its reply as if the append succeeded. If the leader refuses the append, the group's actor sends the result of Refusal instead.
 	wantError(t, replyTo[*wire.CommittedOffsets](h, call).Errs[0], wire.None)
 	h.endTransaction(4000, true)
 	if got := h.committed(0); got != 1 {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type pattern is a regular expression and the topics that match it. A group compiles each pattern once and matches each
+// pattern is a regular expression and the topics that match it. A group compiles each pattern once and matches each
 // topic name once: when topics are created, the group matches the new names, and not the old ones again.
 type pattern struct {
 	text            string
@@ -22,10 +22,10 @@ type pattern struct {
 	matched         []string    // matching topic names, sorted
 	round           *matchRound // matching in progress; nil if there is none
 
-	// The field "selected" has the matching topics that the members get. If the broker has an authorizer, these are only the topics that
+	// selected has the matching topics that the members get. If the broker has an authorizer, these are only the topics that
 	// pattern.caller may describe.
 	selected []string
-	// The field "caller" is the first client from which this coordinator received the pattern. If that client leaves the group, the
+	// caller is the first client from which this coordinator received the pattern. If that client leaves the group, the
 	// next client that sends the pattern in a heartbeat becomes the caller.
 	caller wire.Caller
 	member wire.MemberID // member id of the caller; "" if it has left, or if there was no heartbeat yet
@@ -102,7 +102,7 @@ func countInstructions(re *syntax.Regexp) int {
 	return min(n, maxPatternInstructions+1)
 }
 
-// resolve() matches all topic names with a new pattern, up to the limit of one turn.
+// resolve matches all topic names with a new pattern, up to the limit of one turn.
 func (p *pattern) resolve(view wire.View) {
 	steps := maxStepsPerTurn
 	p.match(view, view.TopicNames(), &steps)
@@ -130,7 +130,7 @@ func (p *pattern) selectAllowed(view wire.View) (changed bool) {
 	return changed
 }
 
-// match() updates p.matched for a list of all topic names. When no steps are left, the next turn continues the round.
+// match updates p.matched for a list of all topic names. When no steps are left, the next turn continues the round.
 func (p *pattern) match(view wire.View, names []string, steps *int) {
 	for {
 		if p.round == nil {
@@ -172,7 +172,7 @@ func (p *pattern) continueRound(view wire.View, steps *int) bool {
 	return true
 }
 
-// matches() reports whether the pattern matches a topic. A topic that was deleted after the round began can still match. The reason:
+// matches reports whether the pattern matches a topic. A topic that was deleted after the round began can still match. The reason:
 // the topic may be created again, and its name would then not be compared a second time.
 func (p *pattern) matches(view wire.View, name string) bool {
 	if p.matcher == nil || !p.matcher.MatchString(name) {

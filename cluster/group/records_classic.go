@@ -93,7 +93,7 @@ func readClassicValue(b []byte) (v classicValue, err error) {
 	return v, r.Err
 }
 
-// value() returns the record value of the present generation.
+// value returns the record value of the present generation.
 func (c *classicGroup) value() classicValue {
 	v := classicValue{
 		protocolType: c.protocolType,

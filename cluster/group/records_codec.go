@@ -16,14 +16,14 @@ var ErrMalformed = errors.New("malformed group record")
 // longer strings are rejected.
 const maxStringBytes = math.MaxInt16
 
-// The type reader decodes the fields of records and of consumers' metadata.
+// reader decodes the fields of records and of consumers' metadata.
 type reader struct{ fields.Reader }
 
 func newReader(b []byte, flexible bool) reader {
 	return reader{fields.Reader{Rest: b, Flexible: flexible, Malformed: ErrMalformed}}
 }
 
-// version() reads the version at the start of a value.
+// version reads the version at the start of a value.
 func (r *reader) version(highest int16) int16 {
 	v := r.Int16()
 	if r.Err == nil && (v < 0 || v > highest) {
@@ -37,7 +37,7 @@ func (r *reader) topicID() (id wire.TopicID) {
 	return id
 }
 
-// The type writer encodes the fields of records and of consumers' metadata.
+// writer encodes the fields of records and of consumers' metadata.
 type writer struct{ fields.Writer }
 
 // newWriter returns a writer that appends to b.

@@ -151,7 +151,7 @@ func (w *writer) assignedTopics(topics []wire.AssignedTopic) {
 	}
 }
 
-// readConsumerValue decodes a value of version 0. It calls fields() for the ordinary fields, and tagged[n] for the tagged field n
+// readConsumerValue decodes a value of version 0. It calls fields for the ordinary fields, and tagged[n] for the tagged field n
 // if the value has this field. Other tagged fields are ignored.
 func readConsumerValue(b []byte, fields func(*reader), tagged ...func(value []byte) error) error {
 	r := newReader(b, true)

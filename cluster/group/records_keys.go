@@ -49,7 +49,7 @@ type recordKey struct {
 	number int32
 }
 
-// named() reports whether keys of this kind have a name after the group.
+// named reports whether keys of this kind have a name after the group.
 func (k recordKind) named() bool {
 	switch k {
 	case offsetRecord, consumerMemberRecord, targetAssignmentRecord, currentAssignmentRecord, patternRecord,
@@ -60,10 +60,10 @@ func (k recordKind) named() bool {
 	}
 }
 
-// numbered() reports whether keys of this kind end with a number.
+// numbered reports whether keys of this kind end with a number.
 func (k recordKind) numbered() bool { return k == offsetRecord || k == historyRecord }
 
-// known() reports whether this broker can read records of this kind.
+// known reports whether this broker can read records of this kind.
 func (k recordKind) known() bool {
 	switch k {
 	case offsetRecord, classicRecord, consumerEpochRecord, consumerTopicsRecord, consumerMemberRecord,
@@ -79,7 +79,7 @@ func (k recordKind) isGroupEpoch() bool {
 	return k == consumerEpochRecord || k == streamsEpochRecord || k == shareEpochRecord
 }
 
-// ofStreams() reports whether records of this kind belong to Streams groups.
+// ofStreams reports whether records of this kind belong to Streams groups.
 func (k recordKind) ofStreams() bool {
 	switch k {
 	case streamsEpochRecord, streamsMemberRecord, streamsTargetEpochRecord, streamsTargetRecord, streamsCurrentRecord, topologyRecord:
@@ -89,7 +89,7 @@ func (k recordKind) ofStreams() bool {
 	}
 }
 
-// ofShares() reports whether records of this kind belong to share groups.
+// ofShares reports whether records of this kind belong to share groups.
 func (k recordKind) ofShares() bool { return k >= shareMemberRecord && k <= shareStatesRecord }
 
 // readKey decodes a key. Some kinds of records are written only by newer versions of Troupe or Kafka. For these kinds, the
@@ -136,12 +136,12 @@ func encodeKey(kind recordKind, group wire.GroupID, name string, number int32) [
 	return w.Written
 }
 
-// record() returns a record of a group. The record has the value that w has encoded.
+// record returns a record of a group. The record has the value that w has encoded.
 func (w *writer) record(kind recordKind, group wire.GroupID, name string) Record {
 	return Record{Key: encodeKey(kind, group, name, 0), Value: w.Written}
 }
 
-// tombstone() returns a record that deletes the record with the same key.
+// tombstone returns a record that deletes the record with the same key.
 func tombstone(kind recordKind, group wire.GroupID, name string, number int32) Record {
 	return Record{Key: encodeKey(kind, group, name, number)}
 }

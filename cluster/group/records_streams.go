@@ -116,7 +116,7 @@ func newTopologyRecord(group wire.GroupID, t *wire.StreamsTopology) Record {
 	return w.record(topologyRecord, group, "")
 }
 
-// tasks() writes tasks by subtopology. If the map "since" is not nil, tasks() also writes the epoch in which the member
+// tasks writes tasks by subtopology. If the map "since" is not nil, tasks also writes the epoch in which the member
 // got each task.
 func (w *writer) tasks(s taskSet, since map[task]int32) {
 	ids := s.ids()
@@ -239,7 +239,7 @@ func readTopologyValue(b []byte) (*wire.StreamsTopology, error) {
 	return t, err
 }
 
-// roles() reads the active, standby and warm-up tasks. If the map "since" is not nil, roles() adds the epochs of the
+// roles reads the active, standby and warm-up tasks. If the map "since" is not nil, roles adds the epochs of the
 // active tasks to it.
 func (r *reader) roles(since map[task]int32) roles {
 	return newRoles(wire.StreamsTasks{Active: r.tasks(since), Standby: r.tasks(nil), Warmup: r.tasks(nil)})

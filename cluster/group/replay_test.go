@@ -53,7 +53,7 @@ func newRandomGroup(t *testing.T, seed uint64) *randomGroup {
 	return c
 }
 
-// member() returns a known member id, or sometimes an invalid one.
+// member returns a known member id, or sometimes an invalid one.
 func (c *randomGroup) member() wire.MemberID {
 	if len(c.ids) == 0 || c.r.IntN(10) == 0 {
 		return wire.MemberID(pick(c.r, "", "unknown"))
@@ -70,7 +70,7 @@ func (c *randomGroup) anyGeneration() wire.GenerationID {
 	return c.generation + wire.GenerationID(pick(c.r, 0, 0, 0, 0, 0, -1, 1))
 }
 
-// step() performs one random action and handles the replies.
+// step performs one random action and handles the replies.
 func (c *randomGroup) step() {
 	c.t.Helper()
 	for len(c.appending) > 0 && c.r.IntN(2) == 0 {
@@ -153,7 +153,7 @@ func (c *randomGroup) anyCommit() *wire.CommitOffsets {
 	return q
 }
 
-// producer() returns one of three producer ids. The producer may have an open transaction.
+// producer returns one of three producer ids. The producer may have an open transaction.
 func (c *randomGroup) producer() wire.ProducerID { return wire.ProducerID(4000 + c.r.IntN(3)) }
 
 func (c *randomGroup) anyHeartbeat() *wire.ConsumerHeartbeat {

@@ -37,7 +37,7 @@ func (g *Group) Report(withOffsets bool) wire.GroupReport {
 	return r
 }
 
-// latest() returns the latest rebalances of the group, newest first. It decodes only the first fields of their records.
+// latest returns the latest rebalances of the group, newest first. It decodes only the first fields of their records.
 func (h *history) latest(group wire.GroupID) (events []wire.Event) {
 	for _, p := range slices.Backward(h.past[max(len(h.past)-maxReported, 0):]) {
 		var r wire.Rebalance

@@ -48,7 +48,7 @@ type currentShares struct {
 	assigned assignment
 }
 
-// ids() implements tableMember. Share groups have no static members.
+// ids implements tableMember. Share groups have no static members.
 func (m *shareMember) ids() (member wire.MemberID, instance string) { return m.id, "" }
 
 func (m *shareMember) sessionTimeout(c *Config) time.Duration { return c.ShareSessionTimeout }
@@ -80,7 +80,7 @@ func (c *shareGroup) groupState() wire.GroupState {
 	return wire.GroupStable
 }
 
-// describe() adds the details of a share group to its description.
+// describe adds the details of a share group to its description.
 func (c *shareGroup) describe(t *turn, d *wire.GroupDescription) {
 	d.Epoch, d.AssignmentEpoch, d.Protocol = c.epoch, c.assignmentEpoch, shareAssignor
 	for _, m := range c.members {
@@ -92,10 +92,10 @@ func (c *shareGroup) describe(t *turn, d *wire.GroupDescription) {
 	}
 }
 
-// deadline() returns when Tick must run next.
+// deadline returns when Tick must run next.
 func (c *shareGroup) deadline() time.Time { return earlier(c.memberTable.deadline(), c.work.retryAt) }
 
-// tick() removes members that missed a deadline.
+// tick removes members that missed a deadline.
 func (c *shareGroup) tick(t *turn) {
 	if departing, _ := c.overdueMembers(t); len(departing) > 0 {
 		c.removeMembers(t, departing...)

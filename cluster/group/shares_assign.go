@@ -6,13 +6,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type sharer is a member of a share group, as input of assignShares.
+// sharer is a member of a share group, as input of assignShares.
 type sharer struct {
 	topics []wire.TopicID // subscribed topics, sorted
 	had    assignment     // previous target
 }
 
-// The type sharing has the intermediate results of assignShares. It identifies members and partitions by their indexes.
+// sharing has the intermediate results of assignShares. It identifies members and partitions by their indexes.
 type sharing struct {
 	members    []sharer
 	partitions []wire.TopicPartition
@@ -34,7 +34,7 @@ func assignShares(members []sharer, ready map[wire.TopicID]shareTopic) []assignm
 	if len(s.partitions) == 0 || len(members) == 0 {
 		return make([]assignment, len(members))
 	}
-	// The variable "shared" is the number of members of each partition. It is 1 unless there are more members than partitions.
+	// shared is the number of members of each partition. It is 1 unless there are more members than partitions.
 	shared := (len(members) + len(s.partitions) - 1) / len(s.partitions)
 	places := shared * len(s.partitions) // number of pairs of a partition and a member
 	s.keep(places/len(members), places%len(members), shared)
@@ -73,7 +73,7 @@ func newSharing(members []sharer, ready map[wire.TopicID]shareTopic) *sharing {
 	return s
 }
 
-// keep() lets each member keep up to fairCount partitions of its previous target. Some members may keep one partition
+// keep lets each member keep up to fairCount partitions of its previous target. Some members may keep one partition
 // more: the parameter "extra" limits their number. No partition gets more than maxMembers members.
 func (s *sharing) keep(fairCount, extra, maxMembers int) {
 	for _, more := range []int{0, 1} {
@@ -104,8 +104,8 @@ func (s *sharing) place(m, p int) {
 	s.holders[p]++
 }
 
-// give() assigns a partition to one more member: the subscribed member with the fewest partitions. If this member already has
-// "quota" partitions or more, give() does nothing, unless "force" is true.
+// give assigns a partition to one more member: the subscribed member with the fewest partitions. If this member already has
+// "quota" partitions or more, give does nothing, unless "force" is true.
 func (s *sharing) give(p, quota int, force bool) {
 	best := -1
 	for m := range s.members {

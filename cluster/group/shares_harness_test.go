@@ -14,7 +14,7 @@ type shareHarness struct {
 
 	stored map[wire.ShareKey]wire.ShareState
 	fail   error // error with which the share coordinators answer; nil if they carry out the requests
-	manual bool  // the share coordinators answer only when the test calls coordinate()
+	manual bool  // the share coordinators answer only when the test calls coordinate
 }
 
 func newShareHarness(t *testing.T, adjust ...func(*Config)) *shareHarness {
@@ -35,7 +35,7 @@ func persistedShareGroup(g *Group) string {
 	return s
 }
 
-// coordinate() answers the requests that the group has sent to the share coordinators.
+// coordinate answers the requests that the group has sent to the share coordinators.
 func (h *shareHarness) coordinate() {
 	h.t.Helper()
 	for len(h.states) > 0 {
@@ -73,7 +73,7 @@ func (h *shareHarness) answer(q wire.ShareStateRequest) *wire.ShareState {
 	return &wire.ShareState{}
 }
 
-// request() sends a request, and returns the reply after the share coordinators have answered.
+// request sends a request, and returns the reply after the share coordinators have answered.
 func request[R wire.GroupReply](h *shareHarness, q wire.GroupRequest) R {
 	h.t.Helper()
 	call := h.call(q)
@@ -115,7 +115,7 @@ func (c *sharerClient) heartbeat() {
 	}
 }
 
-// settle() lets all clients send heartbeats until they have the newest assignment.
+// settle lets all clients send heartbeats until they have the newest assignment.
 func (h *shareHarness) settle(clients ...*sharerClient) {
 	h.t.Helper()
 	for range 3 {
@@ -130,7 +130,7 @@ func (h *shareHarness) settle(clients ...*sharerClient) {
 	}
 }
 
-// has() returns the partitions of a client, in the form "orders/0".
+// has returns the partitions of a client, in the form "orders/0".
 func (c *sharerClient) has() []string {
 	var all []string
 	for _, n := range namedTopics(c.h.view, c.assigned) {

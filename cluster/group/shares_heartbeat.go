@@ -82,7 +82,7 @@ func (c *shareGroup) checkSize(id wire.MemberID) error {
 	return nil
 }
 
-// heartbeat() handles the heartbeat of a member that joins or that is already in the group.
+// heartbeat handles the heartbeat of a member that joins or that is already in the group.
 func (c *shareGroup) heartbeat(t *turn, q *wire.ShareHeartbeat, m *shareMember) *wire.ShareHeartbeatReply {
 	changed := c.updateMetadata(t, m, q)
 	if changed || hashTopics(c.currentTopics(t.view)) != c.loggedTopicsHash {

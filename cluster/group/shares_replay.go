@@ -41,7 +41,7 @@ func (c *shareGroup) replay(key recordKey, value []byte) error {
 	}
 }
 
-// loaded() computes the derived state after all records were replayed, and starts the sessions of the members.
+// loaded computes the derived state after all records were replayed, and starts the sessions of the members.
 func (c *shareGroup) loaded(t *turn) {
 	if c.epoch == 0 { // the log has only records of a former group
 		c.group.shares = nil

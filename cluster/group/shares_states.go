@@ -68,7 +68,7 @@ type stateWork struct {
 
 // stateAsk has the function that handles the answers to one list of requests (StateRequests).
 type stateAsk struct {
-	to   Call // call that done() answers; 0 if there is none
+	to   Call // call that done answers; 0 if there is none
 	done func(t *turn, to Call, answers []*wire.ShareState)
 }
 
@@ -102,7 +102,7 @@ func (c *shareGroup) ask(t *turn, to Call, requests []wire.ShareStateRequest, do
 	t.states = append(t.states, StateRequests{Number: c.work.last, Requests: requests})
 }
 
-// cancel() removes a call whose client no longer waits for the answer. The requests to the share coordinators continue.
+// cancel removes a call whose client no longer waits for the answer. The requests to the share coordinators continue.
 func (c *shareGroup) cancel(call Call) {
 	for _, ask := range c.work.asks {
 		if ask.to == call {
@@ -205,7 +205,7 @@ func (c *shareGroup) retryStates(t *turn) {
 	c.work.unsynced, c.work.retryAt = false, t.now.Add(stateRetryPause)
 }
 
-// drop() deletes all states of the given topics. Then it calls done() with one result for each topic: an error or nil.
+// drop deletes all states of the given topics. Then it calls done with one result for each topic: an error or nil.
 func (c *shareGroup) drop(t *turn, to Call, topics []wire.TopicID, done func(*turn, Call, []error)) {
 	var requests []wire.ShareStateRequest
 	var of []int // for each request, the index of its topic
@@ -251,7 +251,7 @@ func (c *shareGroup) drop(t *turn, to Call, topics []wire.TopicID, done func(*tu
 	})
 }
 
-// delete() deletes a group without members, and all of its states.
+// delete deletes a group without members, and all of its states.
 func (c *shareGroup) delete(t *turn, call Call) {
 	topics := slices.AppendSeq(slices.Collect(maps.Keys(c.states.ready)), maps.Keys(c.states.deleting))
 	slices.SortFunc(topics, compareTopicIDs)

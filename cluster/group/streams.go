@@ -36,7 +36,7 @@ type streamsGroup struct {
 	topicsHash   uint64                         // hash of the existing topics of the topology
 	delayedUntil time.Time                      // end of the initial delay; zero after it
 	shutdownBy   wire.MemberID                  // member that asked all members to stop
-	// endpointEpoch is the version of the list that endpoints() returns. A new coordinator starts with the present time in
+	// endpointEpoch is the version of the list that endpoints returns. A new coordinator starts with the present time in
 	// seconds, so that its epochs are greater than those of the previous coordinator.
 	endpointEpoch int32
 }
@@ -94,7 +94,7 @@ func (c *streamsGroup) groupState() wire.GroupState {
 	return c.memberTable.groupState()
 }
 
-// replan() updates the plan for the present topics, and the hash of these topics.
+// replan updates the plan for the present topics, and the hash of these topics.
 func (c *streamsGroup) replan(view wire.View) error {
 	if !c.stale {
 		return nil
@@ -119,7 +119,7 @@ func requiredTopics(t *wire.StreamsTopology, view wire.View) []assignorTopic {
 	return topics
 }
 
-// sources() returns the partitions of the source topics that a member reads for its tasks.
+// sources returns the partitions of the source topics that a member reads for its tasks.
 func (c *streamsGroup) sources(view wire.View, tasks taskSet) []wire.NamedPartitions {
 	byTopic := map[string][]int32{}
 	for _, of := range tasks.ids() {

@@ -44,7 +44,7 @@ type taskAssignment struct {
 
 func (a *taskAssignment) load(i int) int { return len(a.results[i].active) + len(a.results[i].standby) }
 
-// give() assigns a task to member i.
+// give assigns a task to member i.
 func (a *taskAssignment) give(t task, i int, set *taskSet) {
 	*set = append(*set, t)
 	a.holders[t] = append(a.holders[t], i)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// describe() adds the details of a Streams group to its description.
+// describe adds the details of a Streams group to its description.
 func (c *streamsGroup) describe(t *turn, d *wire.GroupDescription) {
 	// replan fails if the topics no longer fit the topology, for example if new partitions lead to more than maxTasks tasks. Then
 	// the description uses the last plan. A new coordinator has no plan yet, and describes the group as not ready.
@@ -49,7 +49,7 @@ func (c *streamsGroup) plannedSubtopologies() []wire.Subtopology {
 	return planned
 }
 
-// subscribed() returns the topics that the application reads.
+// subscribed returns the topics that the application reads.
 func (c *streamsGroup) subscribed() topicSet {
 	topics := topicSet{names: map[string]bool{}}
 	if c.empty() {

@@ -50,7 +50,7 @@ func persistedStreamsGroup(g *Group) string {
 	return s
 }
 
-// streamsClient is a thread of an application. It stops and starts its tasks when the test calls adopt().
+// streamsClient is a thread of an application. It stops and starts its tasks when the test calls adopt.
 type streamsClient struct {
 	h        *streamsHarness
 	id       wire.MemberID
@@ -75,7 +75,7 @@ func (c *streamsClient) request() *wire.StreamsHeartbeat {
 	return q
 }
 
-// send() sends a heartbeat, and stores the reply.
+// send sends a heartbeat, and stores the reply.
 func (c *streamsClient) send(q *wire.StreamsHeartbeat) error {
 	c.h.t.Helper()
 	reply := ask[*wire.StreamsHeartbeatReply](c.h.harness, q)
@@ -89,7 +89,7 @@ func (c *streamsClient) send(q *wire.StreamsHeartbeat) error {
 	return nil
 }
 
-// join() joins the group, and starts the tasks.
+// join joins the group, and starts the tasks.
 func (c *streamsClient) join() *streamsClient {
 	c.h.t.Helper()
 	c.epoch, c.running = wire.MemberJoins, roles{}
@@ -99,7 +99,7 @@ func (c *streamsClient) join() *streamsClient {
 	return c
 }
 
-// heartbeat() sends a heartbeat without changes.
+// heartbeat sends a heartbeat without changes.
 func (c *streamsClient) heartbeat() {
 	c.h.t.Helper()
 	if err := c.send(c.request()); err != nil {
@@ -107,7 +107,7 @@ func (c *streamsClient) heartbeat() {
 	}
 }
 
-// adopt() runs exactly the assigned tasks, and reports this.
+// adopt runs exactly the assigned tasks, and reports this.
 func (c *streamsClient) adopt() {
 	c.h.t.Helper()
 	c.running = c.assigned
@@ -124,7 +124,7 @@ func (c *streamsClient) leave() {
 	c.heartbeat()
 }
 
-// settle() lets all clients adopt their tasks until nothing changes any more.
+// settle lets all clients adopt their tasks until nothing changes any more.
 func (h *streamsHarness) settle(clients ...*streamsClient) {
 	h.t.Helper()
 	for range 10 {

@@ -136,7 +136,7 @@ func (c *streamsGroup) adoptTopology(t *turn, next *wire.StreamsTopology) error 
 }
 
 // firstEndpointEpoch returns the endpoint epoch with which a coordinator begins: the present time in seconds. This epoch is
-// the version of the list that endpoints() returns. The epochs of the previous coordinator are lower, since they grow more
+// the version of the list that endpoints returns. The epochs of the previous coordinator are lower, since they grow more
 // slowly than the time.
 func firstEndpointEpoch(now time.Time) int32 { return int32(now.Unix() & math.MaxInt32) }
 
@@ -210,7 +210,7 @@ func (m *streamsMember) checkEpoch(q *wire.StreamsHeartbeat) error {
 	return wire.Errorf(wire.FencedMemberEpoch, "the member is at epoch %d, not %d: stop all tasks and join again", m.epoch, q.MemberEpoch)
 }
 
-// heartbeat() handles the heartbeat of a member that joins or that is already in the group.
+// heartbeat handles the heartbeat of a member that joins or that is already in the group.
 func (c *streamsGroup) heartbeat(t *turn, q *wire.StreamsHeartbeat, m *streamsMember, cause rebalanceCause) (*wire.StreamsHeartbeatReply, error) {
 	if err := c.replan(t.view); err != nil {
 		return nil, err
@@ -248,7 +248,7 @@ func equalEndpoints(a, b *wire.StreamsEndpoint) bool {
 	return a == b || a != nil && b != nil && *a == *b
 }
 
-// endpoints() lists the members that have an endpoint: the address where a process of the application answers interactive
+// endpoints lists the members that have an endpoint: the address where a process of the application answers interactive
 // queries. For each of them, it returns the partitions whose state this member has.
 func (c *streamsGroup) endpoints(view wire.View) []wire.EndpointPartitions {
 	var all []wire.EndpointPartitions
@@ -298,7 +298,7 @@ func equalStreamsMetadata(a, b *streamsMetadata) bool {
 		a.rebalanceTimeout == b.rebalanceTimeout && a.topologyEpoch == b.topologyEpoch && equalEndpoints(a.endpoint, b.endpoint) && slices.Equal(a.tags, b.tags)
 }
 
-// advance() continues the rebalance when a member has sent a heartbeat, as in a consumer group.
+// advance continues the rebalance when a member has sent a heartbeat, as in a consumer group.
 func (c *streamsGroup) advance(t *turn, m *streamsMember, cause rebalanceCause, owned roles, reported bool) {
 	config := c.assignmentConfig()
 	validated := int32(-1)
@@ -359,7 +359,7 @@ func (c *streamsGroup) setAssignmentEpoch(t *turn) {
 	t.emit(newStreamsTargetEpochRecord(c.group.id, c.epoch, t.now.UnixMilli()))
 }
 
-// statuses() returns what the reply reports to a member: problems such as missing topics, or a request to stop the application.
+// statuses returns what the reply reports to a member: problems such as missing topics, or a request to stop the application.
 func (c *streamsGroup) statuses(m *streamsMember) []wire.StreamsStatus {
 	all := []wire.StreamsStatus{}
 	if m.metadata.topologyEpoch < c.topology.Epoch {

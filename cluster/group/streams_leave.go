@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// leave() handles the last heartbeat of a member. A static member can say that it only pauses, for example to restart.
+// leave handles the last heartbeat of a member. A static member can say that it only pauses, for example to restart.
 // It then keeps its tasks until its session expires.
 func (c *streamsGroup) leave(t *turn, q *wire.StreamsHeartbeat, m *streamsMember) *wire.StreamsHeartbeatReply {
 	if q.MemberEpoch == wire.StaticMemberPauses {
@@ -47,7 +47,7 @@ func (c *streamsGroup) removeMember(t *turn, m *streamsMember, until time.Time) 
 	c.noteMoves(t, m, before, until)
 }
 
-// tick() removes members that missed a deadline.
+// tick removes members that missed a deadline.
 func (c *streamsGroup) tick(t *turn) {
 	if departing, cause := c.overdueMembers(t); len(departing) > 0 {
 		c.removeMembers(t, cause, departing...)

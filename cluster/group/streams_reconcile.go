@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// reconcile() brings a member one step closer to its target, as in a consumer group:
+// reconcile brings a member one step closer to its target, as in a consumer group:
 //
 //	it has tasks outside its target              -> it must revoke them, and receives no new active task: UNREVOKED_TASKS
 //	it has revoked them                          -> it gets the group's epoch and the free tasks of its target
@@ -85,7 +85,7 @@ func (s *currentTasks) equal(o *currentTasks) bool {
 	return s.progress == o.progress && s.assigned.equal(o.assigned) && s.revoking.equal(o.revoking) && maps.Equal(s.since, o.since)
 }
 
-// hold() adds a member to the indexes of its tasks.
+// hold adds a member to the indexes of its tasks.
 func (c *streamsGroup) hold(m *streamsMember) {
 	has := m.assigned.plus(m.revoking)
 	for _, t := range has.active {
@@ -100,7 +100,7 @@ func (c *streamsGroup) hold(m *streamsMember) {
 	}
 }
 
-// release() removes a member from the indexes of its tasks.
+// release removes a member from the indexes of its tasks.
 func (c *streamsGroup) release(m *streamsMember) {
 	has := m.assigned.plus(m.revoking)
 	for _, t := range has.active {

@@ -37,7 +37,7 @@ func (c *streamsGroup) replay(key recordKey, value []byte) error {
 	}
 }
 
-// loaded() computes the derived state after all records were replayed, and starts the sessions of the members.
+// loaded computes the derived state after all records were replayed, and starts the sessions of the members.
 func (c *streamsGroup) loaded(t *turn) {
 	if c.topology == nil || validateTopology(c.topology) != nil {
 		// The log has only records of a former group, or a topology that only a newer version of Troupe supports.

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type task is a unit of work of a Kafka Streams application. Task 3 of a subtopology processes partition 3 of each source
+// task is a unit of work of a Kafka Streams application. Task 3 of a subtopology processes partition 3 of each source
 // topic of this subtopology.
 type task struct {
 	subtopology string
@@ -35,7 +35,7 @@ func newTaskSet(lists ...[]wire.TaskIDs) taskSet {
 	return slices.Compact(s)
 }
 
-// ids() returns the tasks by subtopology.
+// ids returns the tasks by subtopology.
 func (s taskSet) ids() []wire.TaskIDs {
 	var all []wire.TaskIDs
 	for _, t := range s {
@@ -53,7 +53,7 @@ func (s taskSet) has(t task) bool {
 	return found
 }
 
-// filter() returns the tasks for which keep() returns true. If these are all tasks, filter() returns the same slice.
+// filter returns the tasks for which keep returns true. If these are all tasks, filter returns the same slice.
 func (s taskSet) filter(keep func(task) bool) taskSet {
 	first := slices.IndexFunc(s, func(t task) bool { return !keep(t) })
 	if first < 0 {
@@ -68,13 +68,13 @@ func (s taskSet) filter(keep func(task) bool) taskSet {
 	return kept
 }
 
-// minus() returns the tasks of s that are not in o.
+// minus returns the tasks of s that are not in o.
 func (s taskSet) minus(o taskSet) taskSet { return s.filter(func(t task) bool { return !o.has(t) }) }
 
-// common() returns the tasks that are in both sets.
+// common returns the tasks that are in both sets.
 func (s taskSet) common(o taskSet) taskSet { return s.filter(o.has) }
 
-// plus() returns the tasks that are in s or in o.
+// plus returns the tasks that are in s or in o.
 func (s taskSet) plus(o taskSet) taskSet {
 	switch {
 	case len(s) == 0:
@@ -87,7 +87,7 @@ func (s taskSet) plus(o taskSet) taskSet {
 	return slices.Compact(all)
 }
 
-// The type roles has the tasks of a member by their role. An active task processes records. A standby task keeps a copy of the state of an
+// roles has the tasks of a member by their role. An active task processes records. A standby task keeps a copy of the state of an
 // active task that another process runs.
 //
 // Kafka: also has warm-up tasks in its protocol and its records. Up to version 4.4, its coordinator assigns none. Troupe
@@ -112,7 +112,7 @@ func (r roles) plus(o roles) roles {
 	return roles{r.active.plus(o.active), r.standby.plus(o.standby)}
 }
 
-// overlaps() reports whether a task has the same role in both.
+// overlaps reports whether a task has the same role in both.
 func (r roles) overlaps(o roles) bool {
 	return slices.ContainsFunc(r.active, o.active.has) || slices.ContainsFunc(r.standby, o.standby.has)
 }

@@ -24,7 +24,7 @@ type topologyPlan struct {
 
 func (p *topologyPlan) ready() bool { return p.partitions != nil && p.status == nil }
 
-// The type planner computes a topologyPlan.
+// planner computes a topologyPlan.
 type planner struct {
 	*wire.StreamsTopology
 
@@ -96,7 +96,7 @@ func (p *planner) missingSources() []string {
 	return slices.Sorted(maps.Keys(missing))
 }
 
-// count() returns the partition count of an existing topic, or the one that an internal topic will have. It returns 0 if neither is
+// count returns the partition count of an existing topic, or the one that an internal topic will have. It returns 0 if neither is
 // known.
 func (p *planner) count(name string) int32 {
 	if topic, there := p.view.Topic(name); there {
@@ -154,7 +154,7 @@ func (p *planner) countRepartitions() error {
 	return nil
 }
 
-// copartition() makes sure that topics have the same partition count if the application joins them. It returns a description of
+// copartition makes sure that topics have the same partition count if the application joins them. It returns a description of
 // the first problem, or "".
 func (p *planner) copartition() string {
 	for i := range p.Subtopologies {

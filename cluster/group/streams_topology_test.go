@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// internal() returns internal topics with the given names. A name can end with a colon and the partition count that the
+// internal returns internal topics with the given names. A name can end with a colon and the partition count that the
 // application requires, as in "r:8".
 func internal(names ...string) []wire.InternalTopic {
 	var topics []wire.InternalTopic

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type subscription has the topics that one or more members subscribe to, by name, by pattern, or both. Members with
+// subscription has the topics that one or more members subscribe to, by name, by pattern, or both. Members with
 // equal subscriptions share one value.
 type subscription struct {
 	key     string
@@ -21,15 +21,15 @@ type subscription struct {
 	topics  []wire.TopicID // existing topics, sorted
 }
 
-// The type subscriptions has all subscriptions of a group, and the existing topics that they select.
+// subscriptions has all subscriptions of a group, and the existing topics that they select.
 type subscriptions struct {
 	byKey    map[string]*subscription
 	patterns map[string]*pattern
 	view     wire.View // metadata image in which the topics were looked up; nil before the first image
-	// The field "stale" is true if subscriptions.topics must be computed again, because a subscription or the metadata image has
+	// stale is true if subscriptions.topics must be computed again, because a subscription or the metadata image has
 	// changed.
 	stale bool
-	// The field "unfinished" is true until all topic names have been compared with the patterns. The next call of resolve()
+	// unfinished is true until all topic names have been compared with the patterns. The next call of resolve
 	// continues the matching.
 	unfinished bool
 	// patternsChanged is true if patterns or their matches have changed since the caller last reset it.
@@ -69,7 +69,7 @@ func sortedNames(names []string) []string {
 	return slices.Compact(sorted)
 }
 
-// add() returns the subscription that has the given sorted names and pattern, and adds one to its number of members. Patterns
+// add returns the subscription that has the given sorted names and pattern, and adds one to its number of members. Patterns
 // of requests have been validated. A pattern from the log may be invalid, because another version of Troupe accepted it.
 // Such a pattern matches nothing.
 func (s *subscriptions) add(names []string, text string) *subscription {
@@ -104,7 +104,7 @@ func (s *subscriptions) add(names []string, text string) *subscription {
 	return sub
 }
 
-// renewed() handles a heartbeat of a member. All members with the same pattern get the same topics. The rights of one member
+// renewed handles a heartbeat of a member. All members with the same pattern get the same topics. The rights of one member
 // decide: a matching topic is selected if this member may describe it. This member is the first one that has sent a heartbeat
 // with the pattern. After it has left, the sender of the next heartbeat takes its place.
 //
@@ -128,7 +128,7 @@ func (s *subscriptions) renewed(m *consumerMember, caller wire.Caller) {
 	}
 }
 
-// release() removes one member from a subscription.
+// release removes one member from a subscription.
 func (s *subscriptions) release(sub *subscription, member wire.MemberID) {
 	if sub.pattern != nil && sub.pattern.member == member {
 		sub.pattern.member = ""
@@ -154,7 +154,7 @@ func (sub *subscription) patternText() string {
 	return sub.pattern.text
 }
 
-// resolve() looks up the existing topics of the subscription.
+// resolve looks up the existing topics of the subscription.
 func (sub *subscription) resolve(view wire.View) {
 	names := sub.names
 	if sub.pattern != nil && len(sub.pattern.selected) > 0 {
@@ -170,7 +170,7 @@ func (sub *subscription) resolve(view wire.View) {
 	sub.topics = topics
 }
 
-// resolve() updates all subscriptions for a metadata image. It also continues to match topic names with patterns, for at
+// resolve updates all subscriptions for a metadata image. It also continues to match topic names with patterns, for at
 // most maxStepsPerTurn steps.
 func (s *subscriptions) resolve(view wire.View) {
 	s.view, s.stale, s.unfinished = view, true, false
@@ -261,7 +261,7 @@ func hashTopics(topics []assignorTopic) uint64 {
 	return h
 }
 
-// sorted() returns the subscriptions in a fixed order, since effects must not depend on the order of a map.
+// sorted returns the subscriptions in a fixed order, since effects must not depend on the order of a map.
 func (s *subscriptions) sorted() []*subscription {
 	subs := make([]*subscription, 0, len(s.byKey))
 	for _, sub := range s.byKey {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type cluster is a metadata image for tests. Topics whose names begin with "__" are internal.
+// cluster is a metadata image for tests. Topics whose names begin with "__" are internal.
 type cluster struct {
 	wire.Unsecured
 

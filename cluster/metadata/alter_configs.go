@@ -59,7 +59,7 @@ func describe(res wire.ConfigResource) string {
 	return "resource " + res.Name
 }
 
-// The type alteration is the state of AlterConfigs.Decide, which handles one resource after the other.
+// alteration is the state of AlterConfigs.Decide, which handles one resource after the other.
 type alteration struct {
 	img                *Image
 	static             map[string]string
@@ -67,7 +67,7 @@ type alteration struct {
 	addedGroupSettings int                  // number of settings that the request adds to groups
 }
 
-// The type resource is what an alteration changes: a topic, a group, a broker, or the default of all brokers.
+// resource is what an alteration changes: a topic, a group, a broker, or the default of all brokers.
 type resource struct {
 	settings []Setting
 	topic    *topic // nil if the resource is not a topic
@@ -144,7 +144,7 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 	return &ConfigChanged{Resource: m.Resource, Set: set, Unset: unset}, nil
 }
 
-// find() returns the resource that a request names.
+// find returns the resource that a request names.
 func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 	switch res.Type {
 	case wire.ConfigTopic:
@@ -187,7 +187,7 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 	}
 }
 
-// dynamic() returns a function that checks whether a broker key can be set while brokers run. allBrokers says whether the
+// dynamic returns a function that checks whether a broker key can be set while brokers run. allBrokers says whether the
 // key is set for all brokers.
 func dynamic(allBrokers bool) func(*ConfigKey) error {
 	return func(key *ConfigKey) error {
@@ -201,7 +201,7 @@ func dynamic(allBrokers bool) func(*ConfigKey) error {
 	}
 }
 
-// remove() reports whether a configuration is set, and so has to be removed. A key that is unknown or not set causes no
+// remove reports whether a configuration is set, and so has to be removed. A key that is unknown or not set causes no
 // error. The reason is that Kafka's tools remove every key that they may have set before.
 func (a *alteration) remove(res resource, name string) (bool, error) {
 	_, isSet := setting(res.settings, name)
@@ -211,7 +211,7 @@ func (a *alteration) remove(res resource, name string) (bool, error) {
 	return isSet, nil
 }
 
-// value() returns the value that a key has after the change. The change sets the key, adds items to the key's list, or
+// value returns the value that a key has after the change. The change sets the key, adds items to the key's list, or
 // removes items from that list.
 func (a *alteration) value(res resource, key *ConfigKey, change wire.ConfigChange) (string, error) {
 	if change.Value == nil {
@@ -247,7 +247,7 @@ func fixedDurability(res resource, value string) error {
 	return wire.Errorf(wire.InvalidConfig, "the durability of a topic is fixed when it is created: create another topic")
 }
 
-// inherited() returns the value that a key has when the resource does not set it.
+// inherited returns the value that a key has when the resource does not set it.
 func (a *alteration) inherited(key *ConfigKey) string {
 	v, _ := key.inForce(nil, a.sources())
 	return v.value

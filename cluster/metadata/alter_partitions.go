@@ -53,7 +53,7 @@ func (c AlterPartitions) Decide(img *Image, env Env) Decision {
 	return Decision{Records: partitionsChanged(changes), Reply: reply}
 }
 
-// decide() decides on one proposal. If the proposal names the present epochs, the partition gets a new partition epoch, even
+// decide decides on one proposal. If the proposal names the present epochs, the partition gets a new partition epoch, even
 // if the proposal is refused. The new epoch invalidates copies of the proposal that may still be in the network. The leader
 // waits for the new epoch: from then on, no such copy can take effect.
 func (c AlterPartitions) decide(img *Image, env Env, m ISRProposal) (*PartitionChange, error) {
@@ -93,7 +93,7 @@ func (c AlterPartitions) decide(img *Image, env Env, m ISRProposal) (*PartitionC
 	return &change, err
 }
 
-// members() returns the replicas that a proposal names, or an error if one of them cannot be in sync.
+// members returns the replicas that a proposal names, or an error if one of them cannot be in sync.
 func (img *Image) members(p *partition, isr []ISRMember) (set ReplicaSet, err error) {
 	for _, m := range isr {
 		b := img.broker(m.Broker)

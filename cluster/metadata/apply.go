@@ -36,7 +36,7 @@ func (img *Image) Apply(index uint64, records []Record) (*Image, Delta, error) {
 	return next, Diff(img, next), nil
 }
 
-// The type draft is an image under construction. At first, the draft and the previous image point to the same data. A
+// draft is an image under construction. At first, the draft and the previous image point to the same data. A
 // change never writes to this data: it replaces the data with a changed copy.
 type draft struct {
 	Image

@@ -54,7 +54,7 @@ func (d *draft) formerRaftID(old *broker, dirs []DirectoryID) uint64 {
 	return 0
 }
 
-// registered() returns a copy of a broker, which the caller can change and pass to setBroker. It returns an error if the broker is
+// registered returns a copy of a broker, which the caller can change and pass to setBroker. It returns an error if the broker is
 // not registered with this broker epoch.
 func (d *draft) registered(id wire.BrokerID, epoch uint64) (*broker, error) {
 	b := d.broker(id)

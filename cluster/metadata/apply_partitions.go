@@ -97,7 +97,7 @@ func (d *draft) changePartitions(changes []PartitionChange) (*topic, error) {
 	return t.withStates(numbers, func(i int, st *state) { *st = parts[i].state }), nil
 }
 
-// assign() replaces the replicas of a partition with those of the record. The record also has a new ISR, ELR and
+// assign replaces the replicas of a partition with those of the record. The record also has a new ISR, ELR and
 // last known ELR, because these sets name replicas by their positions in the list of replicas (see ReplicaSet).
 func (d *draft) assign(p *partition, c PartitionChange) error {
 	if len(c.Replicas) == 0 || len(c.Replicas) > MaxReplicas {

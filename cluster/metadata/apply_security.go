@@ -53,7 +53,7 @@ func (r *CredentialChanged) apply(d *draft) error {
 	return nil
 }
 
-// secured() reports whether the image has ACLs, quotas or credentials.
+// secured reports whether the image has ACLs, quotas or credentials.
 func (img *Image) secured() bool {
 	return img.acls.Len() > 0 || img.quotas.Len() > 0 || img.users.secret != nil || img.users.all.len() > 0
 }

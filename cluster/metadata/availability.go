@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type availability says whether a replica can lead its partition and be in its ISR. Only a usable replica is elected.
+// availability says whether a replica can lead its partition and be in its ISR. Only a usable replica is elected.
 // Elections compare the values, so their order matters.
 type availability int8
 

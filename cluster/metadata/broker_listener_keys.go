@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// accepted() accepts every value. The broker checks these keys later, together with the other keys of each listener that uses them.
+// accepted accepts every value. The broker checks these keys later, together with the other keys of each listener that uses them.
 func accepted(string) error { return nil }
 
 // IsListenerKey reports whether a broker key can be set for one listener.

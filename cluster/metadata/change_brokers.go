@@ -51,7 +51,7 @@ func (c ChangeBrokers) Decide(img *Image, env Env) Decision {
 	return Decision{Records: append(records, partitionsChanged(c.partitions(img, env, after))...)}
 }
 
-// partitions() returns the changes of all partitions that have a replica on these brokers.
+// partitions returns the changes of all partitions that have a replica on these brokers.
 func (c ChangeBrokers) partitions(img *Image, env Env, after map[wire.BrokerID]availability) []PartitionChange {
 	then := img.availabilityAfter(after)
 	var changes []PartitionChange

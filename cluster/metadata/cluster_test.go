@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type cluster does the work of a controller in tests: it decides a command, encodes and decodes the log entry, and
+// cluster does the work of a controller in tests: it decides a command, encodes and decodes the log entry, and
 // applies the entry to its image.
 type cluster struct {
 	t      testing.TB
@@ -46,7 +46,7 @@ func registration(id wire.BrokerID, incarnation wire.Incarnation) RegisterBroker
 	}
 }
 
-// do() decides a command, applies its records, and returns the reply.
+// do decides a command, applies its records, and returns the reply.
 func (c *cluster) do(cmd Command) any {
 	c.t.Helper()
 	d := cmd.Decide(c.img, c.env)

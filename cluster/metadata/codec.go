@@ -27,7 +27,7 @@ var ErrTooNew = errors.New("metadata of a newer version")
 
 type writer struct{ b []byte }
 
-// open() begins a struct. It returns the index of the first byte, where close() writes the number of fields.
+// open begins a struct. It returns the index of the first byte, where close writes the number of fields.
 func (w *writer) open() (start int) {
 	w.b = append(w.b, 0)
 	return len(w.b) - 1
@@ -42,7 +42,7 @@ func (w *writer) close(start, fields int) {
 	w.b = slices.Insert(w.b, start+1, byte(fields>>8), byte(fields))
 }
 
-// array() begins an array of n values.
+// array begins an array of n values.
 func (w *writer) array(n int) {
 	switch {
 	case n < 16:
@@ -115,7 +115,7 @@ func (w *writer) bytes(p []byte) {
 	w.b = append(w.b, p...)
 }
 
-// The type reader reads values from b. After the first error, every read returns zero.
+// reader reads values from b. After the first error, every read returns zero.
 type reader struct {
 	b    []byte
 	left int // number of values left in the current array
@@ -128,7 +128,7 @@ func (r *reader) fail(format string, args ...any) {
 	}
 }
 
-// end() returns the error of the reader, if it has one. Otherwise it returns a new error if bytes are left. The argument names
+// end returns the error of the reader, if it has one. Otherwise it returns a new error if bytes are left. The argument names
 // the last value that was read, such as "the last record", for the message of the new error.
 func (r *reader) end(what string) error {
 	if r.err == nil && len(r.b) > 0 {
@@ -137,7 +137,7 @@ func (r *reader) end(what string) error {
 	return r.err
 }
 
-// take() returns the next n bytes.
+// take returns the next n bytes.
 func (r *reader) take(n int) []byte {
 	if r.err == nil && n > len(r.b) {
 		r.fail("%d bytes are left, and %d are needed", len(r.b), n)
@@ -150,7 +150,7 @@ func (r *reader) take(n int) []byte {
 	return p
 }
 
-// number() reads a big-endian number of n bytes.
+// number reads a big-endian number of n bytes.
 func (r *reader) number(n int) uint64 {
 	var v uint64
 	for _, c := range r.take(n) {
@@ -159,7 +159,7 @@ func (r *reader) number(n int) uint64 {
 	return v
 }
 
-// next() reads the first byte of the next value in the current array. It returns false if the array has no more values,
+// next reads the first byte of the next value in the current array. It returns false if the array has no more values,
 // because an older version wrote fewer fields. The caller then uses zero as the value.
 func (r *reader) next() (code byte, ok bool) {
 	if r.err != nil || r.left == 0 {
@@ -173,7 +173,7 @@ func (r *reader) next() (code byte, ok bool) {
 	return p[0], true
 }
 
-// open() begins an array and returns the number of its values, and the state that close() needs.
+// open begins an array and returns the number of its values, and the state that close needs.
 func (r *reader) open() (n, outer int) {
 	code, ok := r.next()
 	if !ok {
@@ -201,7 +201,7 @@ func (r *reader) open() (n, outer int) {
 	return n, outer
 }
 
-// close() ends an array. It skips the values that a newer version has appended.
+// close ends an array. It skips the values that a newer version has appended.
 func (r *reader) close(outer int) {
 	for pending := r.left; pending > 0 && r.err == nil; pending-- {
 		pending += r.skip()
@@ -209,7 +209,7 @@ func (r *reader) close(outer int) {
 	r.left = outer
 }
 
-// skip() skips one value. If the value is an array, skip stops before the values inside it and returns their number.
+// skip skips one value. If the value is an array, skip stops before the values inside it and returns their number.
 func (r *reader) skip() (inside int) {
 	p := r.take(1)
 	if p == nil {
@@ -322,7 +322,7 @@ func (r *reader) string() string {
 	return ""
 }
 
-// bytes() reads a byte string. It returns a part of the buffer r.b, not a copy.
+// bytes reads a byte string. It returns a part of the buffer r.b, not a copy.
 func (r *reader) bytes() []byte {
 	code, ok := r.next()
 	switch {
@@ -376,7 +376,7 @@ func (r *reader) topicID() (id wire.TopicID) {
 	return id
 }
 
-// optional() writes a string that may be nil, as a list with one string or none.
+// optional writes a string that may be nil, as a list with one string or none.
 func (w *writer) optional(s *string) {
 	if s == nil {
 		w.array(0)
@@ -395,7 +395,7 @@ func (r *reader) optional() (s *string) {
 	return s
 }
 
-// failure() writes an error as its code and its message. An error without a code is a bug, and is written with its full
+// failure writes an error as its code and its message. An error without a code is a bug, and is written with its full
 // text.
 func (w *writer) failure(err error) {
 	sentence := wire.Sentence(err)

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type codec writes or reads commands, replies, records and snapshots. One method of a struct lists its fields, for
+// codec writes or reads commands, replies, records and snapshots. One method of a struct lists its fields, for
 // writing and for reading:
 //
 //	func (c *RemoveBroker) fields(f *codec) {
@@ -25,7 +25,7 @@ type codec struct {
 
 func (f *codec) reads() bool { return f.w == nil }
 
-// structure() writes or reads a struct, as an array of its fields.
+// structure writes or reads a struct, as an array of its fields.
 func (f *codec) structure(fields func(*codec)) {
 	if f.reads() {
 		_, outer := f.r.open()
@@ -40,7 +40,7 @@ func (f *codec) structure(fields func(*codec)) {
 	f.written = outer + 1
 }
 
-// each() calls write() for each value, or read() if the codec reads.
+// each calls write for each value, or read if the codec reads.
 func each[T any](f *codec, values []*T, write func(*writer, T), read func(*reader) T) {
 	for _, v := range values {
 		if f.reads() {
@@ -58,10 +58,10 @@ func (f *codec) topicID(v ...*wire.TopicID) { each(f, v, (*writer).topicID, (*re
 func (f *codec) optional(v ...**string)     { each(f, v, (*writer).optional, (*reader).optional) }
 func (f *codec) failure(v ...*error)        { each(f, v, (*writer).failure, (*reader).failure) }
 
-// number() writes or reads integers. Reading fails if a number does not fit its field.
+// number writes or reads integers. Reading fails if a number does not fit its field.
 func number[T integer](f *codec, v ...*T) { each(f, v, writeNumber[T], readNumber[T]) }
 
-// count() writes or reads fields of type int, whose values must fit an int32.
+// count writes or reads fields of type int, whose values must fit an int32.
 func (f *codec) count(v ...*int) {
 	each(f, v, func(w *writer, n int) { w.int(int64(n)) }, func(r *reader) int { return int(readNumber[int32](r)) })
 }
@@ -70,12 +70,12 @@ func text[T ~string](f *codec, v ...*T) {
 	each(f, v, func(w *writer, s T) { w.string(string(s)) }, func(r *reader) T { return T(r.string()) })
 }
 
-// bytes() writes or reads byte slices. A codec that reads copies the bytes, and returns nil for an empty slice.
+// bytes writes or reads byte slices. A codec that reads copies the bytes, and returns nil for an empty slice.
 func (f *codec) bytes(v ...*[]byte) {
 	each(f, v, (*writer).bytes, func(r *reader) []byte { return append([]byte(nil), r.bytes()...) })
 }
 
-// includes() reports whether the caller must write or read the next fields of a struct. These fields are always read. They
+// includes reports whether the caller must write or read the next fields of a struct. These fields are always read. They
 // are written only if the parameter "wanted" is true.
 func (f *codec) includes(wanted bool) bool { return f.reads() || wanted }
 
@@ -83,7 +83,7 @@ func (f *codec) includes(wanted bool) bool { return f.reads() || wanted }
 // Memory for more elements is allocated as they are read, since malformed input can claim a list of any length.
 const trustedElements = 1024
 
-// elements() writes or reads a list. element() writes or reads one element. The reader appends to the list, so an
+// elements writes or reads a list. element writes or reads one element. The reader appends to the list, so an
 // empty list stays nil.
 func elements[T any](f *codec, list *[]T, element func(*T, *codec)) {
 	if !f.reads() {
@@ -110,7 +110,7 @@ func elements[T any](f *codec, list *[]T, element func(*T, *codec)) {
 	f.r.close(outer)
 }
 
-// list() writes or reads a list of structs. fields() writes or reads the fields of one struct.
+// list writes or reads a list of structs. fields writes or reads the fields of one struct.
 func list[T any](f *codec, list *[]T, fields func(*T, *codec)) {
 	elements(f, list, func(v *T, f *codec) {
 		f.structure(func(f *codec) { fields(v, f) })
@@ -125,7 +125,7 @@ func texts[T ~string](f *codec, list *[]T) {
 	elements(f, list, func(v *T, f *codec) { text(f, v) })
 }
 
-// nullable() writes or reads a list for which nil and an empty list have different meanings. A bool before the list says
+// nullable writes or reads a list for which nil and an empty list have different meanings. A bool before the list says
 // whether it is nil.
 func nullable[T any](f *codec, list *[]T, write func(*codec, *[]T)) {
 	isNil := *list == nil

@@ -78,7 +78,7 @@ const versionDeadLetters = 6
 // their starts in their log directories.
 const versionShortReplicas = 7
 
-// refused() returns a decision that changes nothing, with err as the reply.
+// refused returns a decision that changes nothing, with err as the reply.
 func refused(err error) Decision { return Decision{Reply: err} }
 
 func brokerUnknown(id wire.BrokerID) error {

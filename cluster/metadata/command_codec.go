@@ -59,7 +59,7 @@ const (
 	maxListLength = 100_000 // largest number of elements in any list of a command or reply
 )
 
-// The type sendable is a command that a broker can send to the controller.
+// sendable is a command that a broker can send to the controller.
 type sendable interface {
 	Command
 	commandKind() CommandKind
@@ -104,7 +104,7 @@ var commandCodecs = [256]struct {
 	CommandRefuseTruncation:      {command[RefuseTruncation], errorReply},
 }
 
-// command() writes or reads commands of type T.
+// command writes or reads commands of type T.
 func command[T Command, P interface {
 	*T
 	fields(f *codec)

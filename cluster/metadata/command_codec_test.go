@@ -96,7 +96,7 @@ var readOrders = wire.ACL{
 	Operation: wire.OperationRead, Permission: wire.PermissionAllow,
 }
 
-// credential() returns a credential whose keys have the given size in bytes.
+// credential returns a credential whose keys have the given size in bytes.
 func credential(size int) wire.ScramCredential {
 	return wire.ScramCredential{
 		Salt: []byte("salt"), StoredKey: bytes.Repeat([]byte{1}, size), ServerKey: bytes.Repeat([]byte{2}, size), Iterations: 4096,

@@ -1,7 +1,7 @@
 package metadata
 
 // CompleteReassignments completes the reassignments that had to wait although all new replicas were in sync, for example because
-// the partition had no leader. completeReassignment() in reassign.go checks all conditions. The controller sends this command
+// the partition had no leader. completeReassignment in reassign.go checks all conditions. The controller sends this command
 // regularly during reassignments. The reply is nil.
 type CompleteReassignments struct{}
 

@@ -61,7 +61,7 @@ func (l *Local) GroupConfigEntries(group wire.GroupID) []wire.ConfigEntry {
 	entries := make([]wire.ConfigEntry, 0, len(groupKeys))
 	for i := range groupKeys {
 		e := groupKeys[i].entry(own, l.sources(), false)
-		if e.Source == wire.SourceDynamicTopic { // entry() returns this source for topics and groups alike
+		if e.Source == wire.SourceDynamicTopic { // entry returns this source for topics and groups alike
 			e.Source, e.Synonyms[0].Source = wire.SourceDynamicGroup, wire.SourceDynamicGroup
 		}
 		entries = append(entries, e)
@@ -111,7 +111,7 @@ func durabilityEntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
 	return e
 }
 
-// entry() returns the entry of one key: the value in force, and the values of all its synonyms.
+// entry returns the entry of one key: the value in force, and the values of all its synonyms.
 func (k *ConfigKey) entry(own []Setting, src sources, readOnly bool) wire.ConfigEntry {
 	e := wire.ConfigEntry{
 		Name: k.Name, Type: k.Type, ReadOnly: readOnly, Sensitive: k.Sensitive, Doc: k.Doc, Source: wire.SourceDefault,

@@ -153,7 +153,7 @@ func validateInteger(value string, bits int) error {
 	return nil
 }
 
-// atLeast(), between() and oneOf() return functions for the field ConfigKey.validate. Validate checks the type of a value before
+// atLeast, between and oneOf return functions for the field ConfigKey.validate. Validate checks the type of a value before
 // it calls such a function.
 
 func atLeast(low int64) func(string) error {

@@ -14,14 +14,14 @@ import (
 //
 // The metadata log has the first three sources. If a source has values for several synonyms of a key, the first synonym wins.
 
-// The type sources has the settings that apply where a topic or group sets no value of its own.
+// sources has the settings that apply where a topic or group sets no value of its own.
 type sources struct {
 	broker  []Setting         // dynamic settings of this broker
 	cluster []Setting         // dynamic settings of all brokers
 	static  map[string]string // configuration that this broker was started with
 }
 
-// sources() returns the dynamic settings that apply to all brokers, and the given static configuration of one broker. The static
+// sources returns the dynamic settings that apply to all brokers, and the given static configuration of one broker. The static
 // configuration can be nil.
 func (img *Image) sources(static map[string]string) sources {
 	return sources{cluster: img.clusterConfigs, static: static}
@@ -37,7 +37,7 @@ func (img *Image) ownBrokerConfigs(id wire.BrokerID) []Setting {
 	return nil
 }
 
-// The type value is the value that a key has in one source.
+// value is the value that a key has in one source.
 type value struct {
 	name   string // the key or its synonym, whichever the source sets
 	value  string
@@ -45,7 +45,7 @@ type value struct {
 	factor int64 // multiplier that converts the value into the unit of the key; 0 means 1
 }
 
-// number() returns the value in the unit of the key. A negative value has a special meaning, so it is not converted.
+// number returns the value in the unit of the key. A negative value has a special meaning, so it is not converted.
 func (v value) number() int64 {
 	n, err := strconv.ParseInt(v.value, 10, 64)
 	if err != nil || n < 0 || v.factor == 0 {
@@ -57,7 +57,7 @@ func (v value) number() int64 {
 	return n * v.factor
 }
 
-// text() returns the value in the unit of the key.
+// text returns the value in the unit of the key.
 func (v value) text() string {
 	if v.factor == 0 {
 		return v.value
@@ -65,7 +65,7 @@ func (v value) text() string {
 	return strconv.FormatInt(v.number(), 10)
 }
 
-// all() yields the values that a key has in all sources, the value in force first. The parameter "own" has the settings of the
+// all yields the values that a key has in all sources, the value in force first. The parameter "own" has the settings of the
 // topic or group itself.
 func (k *ConfigKey) all(own []Setting, src sources) iter.Seq[value] {
 	return func(yield func(value) bool) {
@@ -93,7 +93,7 @@ func (k *ConfigKey) all(own []Setting, src sources) iter.Seq[value] {
 	}
 }
 
-// defaults() yields the default of the first synonym that has a default, or else the default of the key itself.
+// defaults yields the default of the first synonym that has a default, or else the default of the key itself.
 func (k *ConfigKey) defaults(yield func(value) bool) {
 	for _, s := range k.Synonyms {
 		if b, known := LookupBrokerKey(s.Name); known && !b.Unset {

@@ -20,14 +20,14 @@ type CreateTopics struct {
 	IDs []wire.TopicID
 }
 
-// id() returns the id of the topic at an index of Topics, given the id of the first topic.
+// id returns the id of the topic at an index of Topics, given the id of the first topic.
 func (c CreateTopics) id(first wire.TopicID, index int) wire.TopicID {
 	end := first[len(first)-4:]
 	binary.BigEndian.PutUint32(end, binary.BigEndian.Uint32(end)+uint32(index))
 	return first
 }
 
-// created() reports whether an earlier attempt of the same command has created the topic.
+// created reports whether an earlier attempt of the same command has created the topic.
 func (c CreateTopics) created(t *topic, index int) bool {
 	return t != nil && slices.ContainsFunc(c.IDs, func(first wire.TopicID) bool { return c.id(first, index) == t.id })
 }
@@ -77,7 +77,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 	return Decision{Records: d.records, Reply: reply}
 }
 
-// The type creation holds what Decide needs for all topics that one command creates.
+// creation holds what Decide needs for all topics that one command creates.
 type creation struct {
 	img        *Image
 	env        Env
@@ -89,7 +89,7 @@ type creation struct {
 
 func (d *creation) sources() sources { return d.img.sources(d.env.Static) }
 
-// answer() returns the answer for a topic that was created.
+// answer returns the answer for a topic that was created.
 func (d *creation) answer(t *topic, partitions, replicas int) wire.CreatedTopic {
 	return wire.CreatedTopic{
 		Name: t.name, ID: t.id, Partitions: int32(partitions), ReplicationFactor: int16(replicas), Configs: topicEntries(t, d.sources()),
@@ -126,7 +126,7 @@ func (d *creation) create(t wire.NewTopic, id wire.TopicID) (*TopicCreated, erro
 	return d.topic(t.Name, id, configs, assignment), nil
 }
 
-// topic() returns the record of a new topic. The name and the configs must be valid, and the configs sorted by key. If id is
+// topic returns the record of a new topic. The name and the configs must be valid, and the configs sorted by key. If id is
 // zero or in use, the topic gets another id.
 func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID) *TopicCreated {
 	configs = d.img.withMinISR(configs, len(assignment[0]))

@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type credentials is an immutable set of SCRAM credentials. The zero value has none. It implements wire.Credentials.
+// credentials is an immutable set of SCRAM credentials. The zero value has none. It implements wire.Credentials.
 type credentials struct {
-	// The field "secret" has random bytes. It is nil until the first user is created. From these bytes, brokers derive fake
+	// secret has random bytes. It is nil until the first user is created. From these bytes, brokers derive fake
 	// credentials for unknown users, so that clients cannot find out which users exist.
 	secret []byte
 	all    sorted[*userCredential] // by mechanism and user
@@ -59,7 +59,7 @@ func (img *Image) WithoutCredentials() *Image {
 	return &public
 }
 
-// users() returns the names of all users, sorted.
+// users returns the names of all users, sorted.
 func (c *credentials) users() []string {
 	names := make([]string, 0, c.all.len())
 	for one := range c.all.all() {

@@ -35,7 +35,7 @@ func (c DeleteTopics) Decide(img *Image, env Env) Decision {
 	return Decision{Records: records, Reply: reply}
 }
 
-// find() returns the topic that a reference names.
+// find returns the topic that a reference names.
 func (img *Image) find(ref wire.TopicRef) (*topic, error) {
 	switch {
 	case ref.Name != "" && !ref.ID.IsZero():

@@ -140,8 +140,8 @@ func (r *Registration) equal(o *Registration) bool {
 		r.MetadataVersion == o.MetadataVersion && slices.Equal(r.Endpoints, o.Endpoints)
 }
 
-// diffSorted calls visit() for each pair of items that have the same key in two sets. If one set lacks the item,
-// visit() gets the zero value instead. visit() can also get two equal items, because diffSorted skips items only if both
+// diffSorted calls visit for each pair of items that have the same key in two sets. If one set lacks the item,
+// visit gets the zero value instead. visit can also get two equal items, because diffSorted skips items only if both
 // sets share their memory.
 func diffSorted[T any](old, next sorted[T], compare func(a, b T) int, visit func(before, after T)) {
 	var none T

@@ -2,7 +2,7 @@ package metadata
 
 import "github.com/troupe-mq/troupe/wire"
 
-// The type rules decides the next state of the partitions of one topic.
+// rules decides the next state of the partitions of one topic.
 type rules struct {
 	availability availabilityFunc // of each replica, after the change that is being decided
 	minISR       int              // min.insync.replicas
@@ -32,7 +32,7 @@ func (img *Image) rulesOf(t *topic, env Env, of availabilityFunc) rules {
 	}
 }
 
-// next() returns the metadata record of a partition after a change of its ISR or ELR. It elects another leader if the present one
+// next returns the metadata record of a partition after a change of its ISR or ELR. It elects another leader if the present one
 // cannot continue. Every record raises the partition epoch, even if nothing else changes. The new epoch invalidates earlier
 // ISR proposals, and shows the leader that they are invalid.
 func (r *rules) next(p *partition) PartitionChange {
@@ -46,7 +46,7 @@ func (r *rules) next(p *partition) PartitionChange {
 		r.elect(p)
 	case r.leaderMayBeDead(p) && commits && p.elr != 0:
 		// If the leader is dead, the replicas in the ELR may be the last complete ones. If this leader stayed, the
-		// last lines of next() would empty the ELR. So another replica is elected. If none can lead, the partition has no
+		// last lines of next would empty the ELR. So another replica is elected. If none can lead, the partition has no
 		// leader and keeps its ELR.
 		r.elect(p)
 	}
@@ -69,7 +69,7 @@ func (r *rules) leaderMayBeDead(p *partition) bool {
 
 func (r *rules) requiredISR(p *partition) int { return p.requiredISR(r.minISR) }
 
-// elect() begins a new leader epoch and elects, in this order:
+// elect begins a new leader epoch and elects, in this order:
 //
 //  1. the first usable replica in the ISR;
 //  2. if the ISR has no candidate, a replica in the ELR, which becomes the only replica in the ISR;

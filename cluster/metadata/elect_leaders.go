@@ -64,7 +64,7 @@ func (img *Image) allPartitions() iter.Seq2[*topic, partition] {
 	}
 }
 
-// The type election collects the results of one ElectLeaders.
+// election collects the results of one ElectLeaders.
 type election struct {
 	outcomes []wire.PartitionOutcome
 	changes  []PartitionChange
@@ -77,7 +77,7 @@ func (e *election) add(m wire.TopicNamePartition, p *partition, err error) {
 	}
 }
 
-// elect() elects the leader that the command asks for. It returns the same errors as Kafka.
+// elect elects the leader that the command asks for. It returns the same errors as Kafka.
 func (c ElectLeaders) elect(img *Image, env Env, t *topic, p *partition) error {
 	r := img.rulesOf(t, env, img.availability)
 	switch {

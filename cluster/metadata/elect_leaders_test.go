@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// elect() asks for an election in the first partition of topic t.
+// elect asks for an election in the first partition of topic t.
 func (c *cluster) elect(unclean bool) error {
 	c.t.Helper()
 	of := []wire.TopicNamePartition{{Topic: "t"}}

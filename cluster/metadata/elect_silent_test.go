@@ -8,13 +8,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// silence() makes the given brokers silent, and all other brokers not silent. A silent broker may be dead, but is not fenced
+// silence makes the given brokers silent, and all other brokers not silent. A silent broker may be dead, but is not fenced
 // yet.
 func (c *cluster) silence(silent ...wire.BrokerID) {
 	c.env.Silent = func(id wire.BrokerID) bool { return slices.Contains(silent, id) }
 }
 
-// restart() registers the next process of a broker. The broker is fenced until it is ready.
+// restart registers the next process of a broker. The broker is fenced until it is ready.
 func (c *cluster) restart(id wire.BrokerID) {
 	c.t.Helper()
 	b, _ := c.img.Registration(id)
@@ -25,7 +25,7 @@ func (c *cluster) restart(id wire.BrokerID) {
 	}
 }
 
-// pair() returns a partition on brokers 1 and 2, in that order. Either replica can commit records alone.
+// pair returns a partition on brokers 1 and 2, in that order. Either replica can commit records alone.
 func pair(t *testing.T) (*cluster, wire.TopicID) {
 	c := newCluster(t, 2)
 	topic := wire.NewTopic{Name: "t", Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{1, 2}}}

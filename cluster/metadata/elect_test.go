@@ -14,7 +14,7 @@ func (c *cluster) failReplica(id wire.TopicID, broker wire.BrokerID) error {
 	return err
 }
 
-// fence() fences or unfences brokers in one log entry.
+// fence fences or unfences brokers in one log entry.
 func (c *cluster) fence(fenced bool, ids ...wire.BrokerID) {
 	c.t.Helper()
 	var states []BrokerState
@@ -27,12 +27,12 @@ func (c *cluster) fence(fenced bool, ids ...wire.BrokerID) {
 	}
 }
 
-// join() proposes an ISR for the first partition on behalf of its leader.
+// join proposes an ISR for the first partition on behalf of its leader.
 func (c *cluster) join(id wire.TopicID, isr ...wire.BrokerID) error {
 	return c.do(c.proposal(id, isr...)).([]error)[0]
 }
 
-// proposal() returns the command with which the leader of a topic's first partition proposes an ISR.
+// proposal returns the command with which the leader of a topic's first partition proposes an ISR.
 func (c *cluster) proposal(id wire.TopicID, isr ...wire.BrokerID) AlterPartitions {
 	p := c.partition(id, 0)
 	leader, _ := c.img.Registration(p.Leader)
@@ -130,7 +130,7 @@ func TestReplicaWithoutFsyncIsIncompleteAfterAReboot(t *testing.T) {
 	}
 }
 
-// assigned() creates a topic with one partition on brokers 1, 2 and 3, in that order. It sets min.insync.replicas=1,
+// assigned creates a topic with one partition on brokers 1, 2 and 3, in that order. It sets min.insync.replicas=1,
 // unless the parameter "configs" or the configuration of the cluster has this key.
 func (c *cluster) assigned(configs ...string) wire.TopicID {
 	c.t.Helper()

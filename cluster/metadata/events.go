@@ -54,7 +54,7 @@ func (img *Image) lastController() wire.BrokerID {
 	return wire.NoBroker
 }
 
-// The type noting collects the events of a log entry.
+// noting collects the events of a log entry.
 type noting struct {
 	img     *Image
 	command Command
@@ -104,7 +104,7 @@ func (n *noting) record(rec Record) {
 	}
 }
 
-// partitions() adds the events of changed partitions. If the same log entry also changes a broker, the partitions are counted
+// partitions adds the events of changed partitions. If the same log entry also changes a broker, the partitions are counted
 // in the event of this broker instead.
 func (n *noting) partitions(changes []PartitionChange) {
 	var all wire.Event     // totals of the log entry; all.Partitions counts the replicas that leave an ISR
@@ -162,7 +162,7 @@ func (n *noting) partitions(changes []PartitionChange) {
 	slices.SortStableFunc(n.events, func(a, b wire.Event) int { return cmp.Compare(a.Broker, b.Broker) })
 }
 
-// count() adds one partition to the event that has the kind, broker and reason of e. If there is no such event, count()
+// count adds one partition to the event that has the kind, broker and reason of e. If there is no such event, count
 // first appends e.
 func count(events []wire.Event, e wire.Event) []wire.Event {
 	for i := range events {
@@ -177,7 +177,7 @@ func count(events []wire.Event, e wire.Event) []wire.Event {
 
 const slowDisk = "a disk is slow"
 
-// why() returns the reason for which the command changes a broker, or removes its replicas from ISRs. For NoBroker, it returns
+// why returns the reason for which the command changes a broker, or removes its replicas from ISRs. For NoBroker, it returns
 // the reason for which the command changes leaders.
 func (n *noting) why(id wire.BrokerID) string {
 	switch c := n.command.(type) {
@@ -255,7 +255,7 @@ func eventFields(e *wire.Event, f *codec) {
 	number(f, &e.Partition)
 }
 
-// moment() writes or reads a time in milliseconds.
+// moment writes or reads a time in milliseconds.
 func moment(f *codec, t *time.Time) {
 	millis := t.UnixMilli()
 	if number(f, &millis); f.reads() {

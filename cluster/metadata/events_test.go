@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// decide() carries out a command, as do() does. It also adds the record EventsNoted, like the controller.
+// decide carries out a command, as do does. It also adds the record EventsNoted, like the controller.
 func (c *cluster) decide(cmd Command) {
 	c.t.Helper()
 	d := cmd.Decide(c.img, c.env)
@@ -22,7 +22,7 @@ func (c *cluster) decide(cmd Command) {
 	}
 }
 
-// kinds() returns the kinds of the last n events, oldest first.
+// kinds returns the kinds of the last n events, oldest first.
 func (c *cluster) kinds(n int) (kinds []wire.EventKind) {
 	all := c.img.Events()
 	for _, e := range all[max(len(all)-n, 0):] {

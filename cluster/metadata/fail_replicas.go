@@ -38,7 +38,7 @@ func (c FailReplicas) Decide(img *Image, env Env) Decision {
 	}}
 }
 
-// partitions() returns the changes of the partitions whose replicas failed. A log that does not open may lack
+// partitions returns the changes of the partitions whose replicas failed. A log that does not open may lack
 // committed records, so its replica leaves the ISR and the ELR.
 func (c FailReplicas) partitions(img *Image, env Env, failed []PartitionRef) []PartitionChange {
 	then := func(p *partition, replica int) availability {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// upgrading() returns a cluster with metadata version 1. Its broker n supports metadata versions up to the n-th of the given
+// upgrading returns a cluster with metadata version 1. Its broker n supports metadata versions up to the n-th of the given
 // versions.
 func upgrading(t *testing.T, versions ...uint16) *cluster {
 	c := newCluster(t, 0)

@@ -47,7 +47,7 @@ func (c FoundCluster) Decide(img *Image, env Env) Decision {
 	return Decision{Records: append(records, security...)}
 }
 
-// security() returns the records of the first users and their ACLs.
+// security returns the records of the first users and their ACLs.
 func (c *FoundCluster) security() (records []Record, err error) {
 	empty := NewImage()
 	empty.features = []Feature{{MetadataVersion, LatestMetadataVersion}}

@@ -183,7 +183,7 @@ func (img *Image) broker(id wire.BrokerID) *broker {
 	return img.brokers[i]
 }
 
-// usable() reports whether a broker can lead partitions.
+// usable reports whether a broker can lead partitions.
 func (img *Image) usable(id wire.BrokerID) bool {
 	b := img.broker(id)
 	return b != nil && b.Usable()
@@ -290,7 +290,7 @@ func (img *Image) Hosted(id wire.BrokerID) iter.Seq[wire.TopicPartition] {
 	}
 }
 
-// hosted() is like Hosted, but yields the state of the partitions.
+// hosted is like Hosted, but yields the state of the partitions.
 func (img *Image) hosted(id wire.BrokerID) iter.Seq2[*topic, partition] {
 	return func(yield func(*topic, partition) bool) {
 		b := img.broker(id)
@@ -344,7 +344,7 @@ func (img *Image) reassigned() iter.Seq2[*topic, partition] {
 	}
 }
 
-// topic() returns the topic with the given number, or nil.
+// topic returns the topic with the given number, or nil.
 func (img *Image) topic(number TopicNumber) *topic {
 	t, _ := img.topics.find(atTopic(number))
 	return t
@@ -366,7 +366,7 @@ func (img *Image) topicByID(id wire.TopicID) *topic {
 	return img.topic(ref.topic)
 }
 
-// partition() returns a partition and its topic. If the topic has no such partition, p is the zero value and ok is false. If
+// partition returns a partition and its topic. If the topic has no such partition, p is the zero value and ok is false. If
 // there is no such topic, t is nil as well.
 func (img *Image) partition(id wire.TopicID, number int32) (t *topic, p partition, ok bool) {
 	if t = img.topicByID(id); t != nil {
@@ -375,7 +375,7 @@ func (img *Image) partition(id wire.TopicID, number int32) (t *topic, p partitio
 	return t, p, ok
 }
 
-// replicaOf is like partition(), but returns an error if the broker has no replica of the partition.
+// replicaOf is like partition, but returns an error if the broker has no replica of the partition.
 func (img *Image) replicaOf(id wire.TopicID, number int32, of wire.BrokerID) (*topic, partition, error) {
 	t, p, _ := img.partition(id, number)
 	switch {

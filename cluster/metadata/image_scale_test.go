@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// scaled() returns an image with the given number of topics and brokers. Each topic has 100 partitions with three replicas.
+// scaled returns an image with the given number of topics and brokers. Each topic has 100 partitions with three replicas.
 func scaled(t testing.TB, topics, brokers int) *Image {
 	const partitions = 100
 	img := NewImage()
@@ -47,7 +47,7 @@ func heapBytes() uint64 {
 	return m.HeapAlloc
 }
 
-// measured() returns an image with 50,000 partitions, and the number of bytes that it needs. All tests share this image.
+// measured returns an image with 50,000 partitions, and the number of bytes that it needs. All tests share this image.
 func measured(t *testing.T) (*Image, uint64) {
 	t.Helper()
 	if shared.image == nil {

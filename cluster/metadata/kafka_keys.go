@@ -113,7 +113,7 @@ func oneOfAlternatives(t wire.ConfigType, valid string) func(value string) error
 	}
 }
 
-// matches() reports whether an alternative, which is a value or a range, includes a value.
+// matches reports whether an alternative, which is a value or a range, includes a value.
 func matches(alternative, value string) bool {
 	low, high, isRange := strings.Cut(alternative, "..")
 	if !isRange {

@@ -17,7 +17,7 @@ const (
 	overdue = 2 * HeartbeatInterval
 	// If a broker's last heartbeat is older than silentAfter, the broker may be dead.
 	silentAfter = SessionTimeout / 2
-	// Within one hintWindow, the controller fences at most a few brokers because of hints; see credible().
+	// Within one hintWindow, the controller fences at most a few brokers because of hints; see credible.
 	hintWindow = 5 * time.Second
 	// If the time between two ticks exceeds the constant "stalled", the controller assumes that its own process was suspended.
 	stalled = 2 * HeartbeatInterval
@@ -88,7 +88,7 @@ func (l *Liveness) Begin(img *Image, now time.Time) {
 	l.follow(img, now)
 }
 
-// follow() starts a session for each newly registered broker process, and ends the sessions of removed brokers.
+// follow starts a session for each newly registered broker process, and ends the sessions of removed brokers.
 func (l *Liveness) follow(img *Image, now time.Time) {
 	for _, b := range img.brokers {
 		s := l.sessions[b.ID]
@@ -183,7 +183,7 @@ func (l *Liveness) Silent(id wire.BrokerID, now time.Time) bool {
 	return s == nil || s.lastHeartbeat.IsZero() || now.Sub(s.lastHeartbeat) > silentAfter || s.gone(now, overdue)
 }
 
-// gone() reports whether the controller believes the hints that a broker is dead. A hint that the broker's process has ended
+// gone reports whether the controller believes the hints that a broker is dead. A hint that the broker's process has ended
 // counts at once, unless such a hint was wrong before. Other hints count only if the session was not renewed within the
 // limit: the broker may be alive, and only disconnected from some brokers.
 //
@@ -288,7 +288,7 @@ func (l *Liveness) skipStall(now time.Time) {
 	}
 }
 
-// credible() reports whether hints would fence only a few brokers within one hintWindow. Hints about many brokers probably mean
+// credible reports whether hints would fence only a few brokers within one hintWindow. Hints about many brokers probably mean
 // that the controller's own broker has lost its connections, and has sent these hints. Then the controller fences a broker only
 // when the broker's session ends.
 func (l *Liveness) credible(hinted []BrokerState, brokers int, now time.Time) bool {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type watch is a cluster with the Liveness of its controller. Tests advance the time themselves.
+// watch is a cluster with the Liveness of its controller. Tests advance the time themselves.
 type watch struct {
 	*cluster
 	live *Liveness
@@ -24,13 +24,13 @@ func newWatch(t testing.TB, brokers int) *watch {
 	return w
 }
 
-// healthy() returns the heartbeat of a broker without problems.
+// healthy returns the heartbeat of a broker without problems.
 func (w *watch) healthy(id wire.BrokerID) *wire.Heartbeat {
 	b, _ := w.img.Registration(id)
 	return &wire.Heartbeat{Sender: id, ID: 1, Incarnation: b.Incarnation, Applied: w.img.Index(), DiskHealthy: true}
 }
 
-// heartbeat() handles a heartbeat and applies the command that follows from it, as the controller does.
+// heartbeat handles a heartbeat and applies the command that follows from it, as the controller does.
 func (w *watch) heartbeat(m *wire.Heartbeat) wire.HeartbeatReply {
 	w.t.Helper()
 	reply, change := w.live.Heartbeat(m, w.img, w.now)
@@ -50,7 +50,7 @@ func (w *watch) hint(h wire.Hint) {
 	w.live.Hint(&h)
 }
 
-// tick() applies the commands that Liveness.Tick proposes, and returns the fenced brokers.
+// tick applies the commands that Liveness.Tick proposes, and returns the fenced brokers.
 func (w *watch) tick() (fenced []wire.BrokerID) {
 	w.t.Helper()
 	for _, cmd := range w.live.Tick(w.img, w.now) {
@@ -70,7 +70,7 @@ func (w *watch) fenced() (fenced []wire.BrokerID) {
 	return fenced
 }
 
-// pass() advances the time in ticks, while some brokers send heartbeats.
+// pass advances the time in ticks, while some brokers send heartbeats.
 func (w *watch) pass(d time.Duration, alive ...wire.BrokerID) (fenced []wire.BrokerID) {
 	w.t.Helper()
 	for end := w.now.Add(d); w.now.Before(end); {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type model is a simple form of the metadata: nested maps that are changed in place, without regard to memory. It applies
+// model is a simple form of the metadata: nested maps that are changed in place, without regard to memory. It applies
 // the same records as the image. Afterwards both must have the same state.
 type model struct {
 	topics   map[string]*modelTopic
@@ -212,7 +212,7 @@ func (m *model) configure(r *ConfigChanged) {
 	}
 }
 
-// compare() fails unless the image has the same state as the model.
+// compare fails unless the image has the same state as the model.
 func (m *model) compare(t *rapid.T, img *Image) {
 	if m.wrong != "" {
 		t.Fatal(m.wrong)
@@ -316,7 +316,7 @@ func keyed[K comparable](seq func(func(K) bool)) func(func(K, bool) bool) {
 	}
 }
 
-// The type follower copies the metadata as a broker does: from each new image, it reads only the parts that the delta lists.
+// follower copies the metadata as a broker does: from each new image, it reads only the parts that the delta lists.
 type follower struct {
 	partitions map[wire.TopicID][]wire.Partition
 	names      map[wire.TopicID]string

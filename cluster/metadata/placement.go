@@ -30,7 +30,7 @@ func (img *Image) placeReplicas(number TopicNumber, first, count, factor int) ([
 	return assignment, nil
 }
 
-// ring() returns the usable brokers, in an order that alternates between racks, and the other brokers. It omits brokers that
+// ring returns the usable brokers, in an order that alternates between racks, and the other brokers. It omits brokers that
 // are being removed.
 func (img *Image) ring() (usable, others []*broker) {
 	var racks []string
@@ -58,7 +58,7 @@ func (img *Image) ring() (usable, others []*broker) {
 	return usable, others
 }
 
-// pick() returns the replicas of one partition. The leader is ring[start]. The search for followers begins shift+1 positions
+// pick returns the replicas of one partition. The leader is ring[start]. The search for followers begins shift+1 positions
 // after the leader in the ring, and prefers racks without a replica. If the ring has too few brokers, unusable brokers get the
 // remaining replicas.
 func pick(ring, unusable []*broker, start, shift, factor int) []wire.BrokerID {

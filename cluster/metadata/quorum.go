@@ -103,7 +103,7 @@ func (img *Image) wantedVoters(brokers int) int {
 	return 3
 }
 
-// watch() updates q.healthy: for each learner, the time since which it has kept up with the log.
+// watch updates q.healthy: for each learner, the time since which it has kept up with the log.
 func (q *Quorum) watch(g *group) {
 	healthy := make(map[uint64]time.Time, len(g.learners))
 	for _, m := range g.learners {
@@ -118,7 +118,7 @@ func (q *Quorum) watch(g *group) {
 	q.healthy = healthy
 }
 
-// The type group holds the inputs of one decision.
+// group holds the inputs of one decision.
 type group struct {
 	img    *Image
 	state  RaftState
@@ -129,7 +129,7 @@ type group struct {
 	voters, learners []RaftMember
 }
 
-// fit() reports whether a member can be a voter or a learner: its broker is available and stays in the cluster.
+// fit reports whether a member can be a voter or a learner: its broker is available and stays in the cluster.
 func (g *group) fit(id uint64) bool {
 	b := g.img.brokerByRaftID(id)
 	return b != nil && !b.Fenced && !b.ShuttingDown && !b.Draining
@@ -143,18 +143,18 @@ func (g *group) keepsUp(m RaftMember) bool {
 
 func (g *group) alive(m RaftMember) bool { return m.ID == g.state.Self || m.Silent < recently }
 
-// leaves() reports whether a member leaves permanently: its broker is being removed, or no broker has its raft id.
+// leaves reports whether a member leaves permanently: its broker is being removed, or no broker has its raft id.
 func (g *group) leaves(m RaftMember) bool {
 	b := g.img.brokerByRaftID(m.ID)
 	return b == nil || b.Draining
 }
 
-// dead() reports whether a member has to be replaced: it leaves, or its broker has been silent and fenced for deadAfter.
+// dead reports whether a member has to be replaced: it leaves, or its broker has been silent and fenced for deadAfter.
 func (g *group) dead(m RaftMember) bool {
 	return g.leaves(m) || m.ID != g.state.Self && m.Silent >= deadAfter && g.live.FencedFor(g.img.brokerByRaftID(m.ID).ID, g.now) >= deadAfter
 }
 
-// candidates() returns the learners that can become voters, in the order of spread(). They have kept up with the log for at
+// candidates returns the learners that can become voters, in the order of spread. They have kept up with the log for at
 // least the given time.
 func (q *Quorum) candidates(g *group, wait time.Duration, voters []RaftMember) []uint64 {
 	var ids []uint64
@@ -166,7 +166,7 @@ func (q *Quorum) candidates(g *group, wait time.Duration, voters []RaftMember) [
 	return g.spread(ids, voters)
 }
 
-// spread() sorts raft ids so that the first ones are in the racks with the fewest members. The count of a rack includes the given
+// spread sorts raft ids so that the first ones are in the racks with the fewest members. The count of a rack includes the given
 // members, and the brokers that are already in the result. If two racks have the same count, the broker with replicas of fewer
 // topics comes first.
 func (g *group) spread(ids []uint64, present []RaftMember) []uint64 {
@@ -194,7 +194,7 @@ func (q *Quorum) handOverIfRemoved(g *group) *VoterChange {
 	return g.handOver(nil)
 }
 
-// resize() changes the number of voters towards the target.
+// resize changes the number of voters towards the target.
 func (q *Quorum) resize(g *group) *VoterChange {
 	n := len(g.voters)
 	switch {
@@ -228,7 +228,7 @@ func (q *Quorum) resize(g *group) *VoterChange {
 	return nil
 }
 
-// first() compares two members for sorting: members that meet a condition come first. The caller passes whether each of the
+// first compares two members for sorting: members that meet a condition come first. The caller passes whether each of the
 // two meets the condition.
 func first(a, b bool) int {
 	switch {
@@ -240,7 +240,7 @@ func first(a, b bool) int {
 	return 0
 }
 
-// replace() replaces one dead voter with a learner. A voter that leaves is replaced first. Even a learner that has only just
+// replace replaces one dead voter with a learner. A voter that leaves is replaced first. Even a learner that has only just
 // caught up can replace it, because this voter will not return.
 func (q *Quorum) replace(g *group) *VoterChange {
 	i := slices.IndexFunc(g.voters, g.leaves)
@@ -286,7 +286,7 @@ func (g *group) handOver(leaving []uint64) *VoterChange {
 	return nil
 }
 
-// safe() reports whether the living members are a majority of the voters both before and after the change.
+// safe reports whether the living members are a majority of the voters both before and after the change.
 func (g *group) safe(change *VoterChange) bool {
 	alive, before := 0, len(g.voters)
 	removed, removedAlive := 0, 0
@@ -306,7 +306,7 @@ func (g *group) safe(change *VoterChange) bool {
 	return alive > before/2 && alive-removedAlive+len(change.AddVoters) > after/2
 }
 
-// standby() adds and removes learners. It keeps one learner for each voter that is still missing, and two further learners
+// standby adds and removes learners. It keeps one learner for each voter that is still missing, and two further learners
 // (standbys). If a broker could improve the spread of the voters, and no learner can, that broker takes the place of a learner.
 func (q *Quorum) standby(g *group) *VoterChange {
 	wanted := standbys + max(0, g.target-len(g.voters))

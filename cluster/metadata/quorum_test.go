@@ -55,7 +55,7 @@ func (q *quorumCluster) next() *VoterChange {
 	return q.quorum.Next(q.img, q.state, q.live, q.now)
 }
 
-// make() applies a change to the raft group.
+// make applies a change to the raft group.
 func (q *quorumCluster) make(change *VoterChange) {
 	if change.TransferTo != 0 {
 		q.state.Self = change.TransferTo
@@ -94,7 +94,7 @@ func (q *quorumCluster) learners() (ids []uint64) {
 	return ids
 }
 
-// settle() lets a minute pass, and applies all changes that the Quorum returns in this time.
+// settle lets a minute pass, and applies all changes that the Quorum returns in this time.
 func (q *quorumCluster) settle() {
 	q.t.Helper()
 	for range 60 {
@@ -316,7 +316,7 @@ func TestDeadLearnerIsReplaced(t *testing.T) {
 	q.expectGroup(raftIDs{101, 102, 103}, raftIDs{104, 106})
 }
 
-// drain() marks a broker as being removed.
+// drain marks a broker as being removed.
 func (q *quorumCluster) drain(id wire.BrokerID) {
 	b, _ := q.img.Registration(id)
 	q.write([]Record{&BrokerChanged{Broker: id, Epoch: b.Epoch, Draining: true}})

@@ -16,7 +16,7 @@ import (
 // A new reassignment can begin before the previous one is complete. For example, if the target 4 5 3 becomes 6 5 3, replica
 // 4 is in both lists, adding and removing. It is removed when the new reassignment completes or is canceled.
 
-// reassign() begins to move the partition to the target brokers. The old replicas stay until completeReassignment removes
+// reassign begins to move the partition to the target brokers. The old replicas stay until completeReassignment removes
 // them.
 func (img *Image) reassign(p *partition, target []wire.BrokerID) {
 	original := p.brokers(p.all() &^ p.adding)
@@ -38,7 +38,7 @@ func (img *Image) reassign(p *partition, target []wire.BrokerID) {
 	}
 }
 
-// assign() replaces the replicas of the partition. It also converts the ISR and the other replica sets, which name replicas
+// assign replaces the replicas of the partition. It also converts the ISR and the other replica sets, which name replicas
 // by their positions. The partition loses its leader if the leader is not among the new replicas.
 func (img *Image) assign(p *partition, replicas []wire.BrokerID) {
 	old := *p

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// reassign() moves the first partition of topic t to the brokers in target. Without a target, it cancels the reassignment.
+// reassign moves the first partition of topic t to the brokers in target. Without a target, it cancels the reassignment.
 func (c *cluster) reassign(target ...wire.BrokerID) error {
 	c.t.Helper()
 	m := wire.Reassignment{Topic: "t", Replicas: target}

@@ -206,7 +206,7 @@ func (r *ConfigChanged) fields(f *codec) {
 	texts(f, &r.Unset)
 }
 
-// settings() writes or reads settings as one list: key, value, key, value, ...
+// settings writes or reads settings as one list: key, value, key, value, ...
 func (f *codec) settings(settings *[]Setting) {
 	flat := make([]string, 0, 2*len(*settings))
 	for _, s := range *settings {

@@ -129,7 +129,7 @@ func TestEveryKindOfRecordIsTested(t *testing.T) {
 	}
 }
 
-// entry() returns a log entry with one record, as another version may write it.
+// entry returns a log entry with one record, as another version may write it.
 func entry(kind Kind, version uint64, ignorable bool, fields func(*writer)) []byte {
 	var w writer
 	w.array(1)
@@ -345,7 +345,7 @@ func FuzzDecodeRecords(f *testing.F) {
 	})
 }
 
-// empty() reports whether the two images that the delta compares are equal, except for their index.
+// empty reports whether the two images that the delta compares are equal, except for their index.
 func (d Delta) empty() bool {
 	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && !d.ACLs
 }

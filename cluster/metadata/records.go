@@ -286,7 +286,7 @@ type CredentialSecretCreated struct {
 	Secret wire.Secret
 }
 
-// The type ignored is a record of an unknown kind or version that its writer marked as ignorable.
+// ignored is a record of an unknown kind or version that its writer marked as ignorable.
 type ignored struct{ of Kind }
 
 func (*ClusterCreated) kind() Kind       { return KindClusterCreated }

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// recovered() returns a cluster that was recovered with broker 1 as its only voter, and a topic on brokers 1, 2 and 3.
+// recovered returns a cluster that was recovered with broker 1 as its only voter, and a topic on brokers 1, 2 and 3.
 func recovered(t *testing.T) (*cluster, wire.TopicID) {
 	c := newCluster(t, 3)
 	for id := range wire.BrokerID(3) {
@@ -23,7 +23,7 @@ func recovered(t *testing.T) (*cluster, wire.TopicID) {
 	return c, id
 }
 
-// back() registers the next process of a broker and unfences it.
+// back registers the next process of a broker and unfences it.
 func (c *cluster) back(id wire.BrokerID) {
 	r := registration(id, 9)
 	r.Fenced = true
@@ -31,7 +31,7 @@ func (c *cluster) back(id wire.BrokerID) {
 	c.fence(false, id)
 }
 
-// report() reports the log end of a broker's replica of the first partition.
+// report reports the log end of a broker's replica of the first partition.
 func (c *cluster) report(id wire.TopicID, of wire.BrokerID, epoch wire.LeaderEpoch, end wire.Offset) {
 	c.t.Helper()
 	b, _ := c.img.Registration(of)
@@ -203,7 +203,7 @@ func TestRecoverNeedsACluster(t *testing.T) {
 	}
 }
 
-// asking() returns a cluster that collects reports before an unclean election. The cluster has a topic on brokers 1, 2 and 3. All
+// asking returns a cluster that collects reports before an unclean election. The cluster has a topic on brokers 1, 2 and 3. All
 // three brokers are fenced. Only broker 3 has a complete replica.
 func asking(t *testing.T) (*cluster, wire.TopicID) {
 	c := newCluster(t, 3)

@@ -132,7 +132,7 @@ func (c RegisterBroker) validate(img *Image) error {
 	return nil
 }
 
-// identity() returns the id of the broker that registers.
+// identity returns the id of the broker that registers.
 func (c RegisterBroker) identity(img *Image) (wire.BrokerID, error) {
 	id := c.ID
 	for _, b := range img.brokers {
@@ -163,7 +163,7 @@ func (c RegisterBroker) identity(img *Image) (wire.BrokerID, error) {
 	return id, nil
 }
 
-// elsewhere() reports whether the previous process of the broker may still run on another machine. This is possible if the
+// elsewhere reports whether the previous process of the broker may still run on another machine. This is possible if the
 // new process has none of the directories that were online in the previous registration. If none was online, the offline
 // directories count instead.
 func (c RegisterBroker) elsewhere(old *Registration) bool {
@@ -175,7 +175,7 @@ func (c RegisterBroker) elsewhere(old *Registration) bool {
 	return !slices.ContainsFunc(old.Directories, shared)
 }
 
-// repeats() reports whether the same process is registered already, with the same values. It does not compare the
+// repeats reports whether the same process is registered already, with the same values. It does not compare the
 // directories: a process always registers the same ones, but some may have failed or become slow since then.
 func (c RegisterBroker) repeats(old *Registration) bool {
 	again := Registration{
@@ -190,7 +190,7 @@ func (c RegisterBroker) repeats(old *Registration) bool {
 	return again.equal(old)
 }
 
-// replicas() returns the new states of all partitions with a replica on the broker. A replica is complete if it has all
+// replicas returns the new states of all partitions with a replica on the broker. A replica is complete if it has all
 // committed records. The restart of the broker has these effects on its replicas:
 //
 //   - With durability=fsync, a replica stays complete after any restart, unless the disk lost data or is an older copy.
@@ -211,7 +211,7 @@ func (c RegisterBroker) replicas(img *Image, env Env, old *broker, outdated []Pa
 		}
 		return availabilityOf(c.Fenced, false)
 	}
-	// lost() reports whether the broker's replica was in a directory that an operator declared lost. Such a replica moves to
+	// lost reports whether the broker's replica was in a directory that an operator declared lost. Such a replica moves to
 	// another directory only if the partition has another complete replica.
 	lost := func(p *partition) bool {
 		return registered.lacks(p.dirs[slices.Index(p.replicas, c.ID)], c.Replaced)
@@ -242,7 +242,7 @@ func (c RegisterBroker) replicas(img *Image, env Env, old *broker, outdated []Pa
 	return changes
 }
 
-// displace() moves a replica from a lost disk to another directory, where the replica begins with an empty log. A replica
+// displace moves a replica from a lost disk to another directory, where the replica begins with an empty log. A replica
 // that may be the only complete one stays in the lost directory, because the directory may work again. Once another replica
 // is elected uncleanly, the broker requests a new directory with MoveReplica.
 func (p *partition) displace(member ReplicaSet, to *Registration) {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// blank() returns the registration of a broker with empty disks. This broker has the address of the broker with the given id.
+// blank returns the registration of a broker with empty disks. This broker has the address of the broker with the given id.
 func blank(at wire.BrokerID, dirs ...DirectoryID) RegisterBroker {
 	r := registration(at, 77)
 	r.ID, r.Directories, r.RaftID, r.Fenced = wire.NoBroker, dirs, 7777, true

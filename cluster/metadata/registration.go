@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type broker is a registration with an index of the topics that the broker has replicas of. An index by topic is small
+// broker is a registration with an index of the topics that the broker has replicas of. An index by topic is small
 // and changes rarely. To find the broker's partitions, the caller looks through these topics.
 type broker struct {
 	Registration
@@ -17,7 +17,7 @@ type broker struct {
 	damaged, refilling []PartitionRef
 }
 
-// dropReplicas removes some replicas from the lists of failed, damaged and refilling replicas: those for which gone()
+// dropReplicas removes some replicas from the lists of failed, damaged and refilling replicas: those for which gone
 // returns true. It reports whether it has removed any.
 func (b *broker) dropReplicas(gone func(PartitionRef) bool) (dropped bool) {
 	for _, refs := range []*[]PartitionRef{&b.failed, &b.damaged, &b.refilling} {
@@ -28,7 +28,7 @@ func (b *broker) dropReplicas(gone func(PartitionRef) bool) (dropped bool) {
 	return dropped
 }
 
-// refsOnly returns the items of a list for which keep() returns true.
+// refsOnly returns the items of a list for which keep returns true.
 func refsOnly(refs []PartitionRef, keep func(PartitionRef) bool) []PartitionRef {
 	drop := func(ref PartitionRef) bool { return !keep(ref) }
 	if !slices.ContainsFunc(refs, drop) {
@@ -74,7 +74,7 @@ const epochIndexBits = 48
 // RegisteredAt returns the index of the entry that registered the broker.
 func (r *Registration) RegisteredAt() uint64 { return r.Epoch & (1<<epochIndexBits - 1) }
 
-// offline() reports whether a directory does not work. An unknown directory (0) counts as offline only if no directory
+// offline reports whether a directory does not work. An unknown directory (0) counts as offline only if no directory
 // works.
 func (r *Registration) offline(dir directory) bool {
 	if dir == 0 {
@@ -83,17 +83,17 @@ func (r *Registration) offline(dir directory) bool {
 	return int(dir) > len(r.Directories) || r.Directories[dir-1].Offline
 }
 
-// lacks() reports whether a directory does not work and is one of the given lost directories.
+// lacks reports whether a directory does not work and is one of the given lost directories.
 func (r *Registration) lacks(dir directory, lost []DirectoryID) bool {
 	return dir > 0 && int(dir) <= len(r.Directories) && r.offline(dir) && slices.Contains(lost, r.Directories[dir-1].ID)
 }
 
-// has() reports whether the broker has ever registered the directory with this id.
+// has reports whether the broker has ever registered the directory with this id.
 func (r *Registration) has(id DirectoryID) bool {
 	return slices.ContainsFunc(r.Directories, func(d Directory) bool { return d.ID == id })
 }
 
-// working() returns the directories that work, in order.
+// working returns the directories that work, in order.
 func (r *Registration) working() (dirs []directory) {
 	for i, d := range r.Directories {
 		if !d.Offline {

@@ -105,7 +105,7 @@ func (img *Image) validateRemoval(b *broker, others []*broker) error {
 	return nil
 }
 
-// target() returns the replicas that a partition has after its reassignment.
+// target returns the replicas that a partition has after its reassignment.
 func (p *partition) target() []wire.BrokerID { return p.brokers(p.all() &^ p.removing) }
 
 // moveAway begins to move a broker's replicas of some partitions to other brokers. It prefers a broker in a rack

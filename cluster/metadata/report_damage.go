@@ -55,7 +55,7 @@ func (c ReportDamage) Decide(img *Image, env Env) Decision {
 	return Decision{Records: records}
 }
 
-// takeovers() returns the changes of the partitions in which an intact replica takes over.
+// takeovers returns the changes of the partitions in which an intact replica takes over.
 func (c ReportDamage) takeovers(img *Image, env Env, refs []PartitionRef) (changes []PartitionChange) {
 	for _, ref := range refs {
 		t := img.topic(ref.Topic)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// condition() reports a new condition of a broker's replica. The report also has a replica of an unknown topic, which the controller ignores.
+// condition reports a new condition of a broker's replica. The report also has a replica of an unknown topic, which the controller ignores.
 func (c *cluster) condition(id wire.TopicID, broker wire.BrokerID, condition ReplicaCondition) {
 	c.t.Helper()
 	b, _ := c.img.Registration(broker)

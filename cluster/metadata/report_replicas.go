@@ -24,7 +24,7 @@ func (r ReplicaReport) compareLogs(other ReplicaReport) int {
 	return cmp.Or(cmp.Compare(r.LastEpoch, other.LastEpoch), cmp.Compare(r.End, other.End), cmp.Compare(other.LostBelow, r.LostBelow))
 }
 
-// The type report is a ReplicaReport with the broker that has the replica.
+// report is a ReplicaReport with the broker that has the replica.
 type report struct {
 	ReplicaReport
 	broker wire.BrokerID

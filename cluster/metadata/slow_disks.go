@@ -63,7 +63,7 @@ func (img *Image) tooSlow(t *topic, p *partition) ReplicaSet {
 	return slow &^ p.adding // a reassignment waits until the replicas that it adds are in sync
 }
 
-// slow() returns the replicas of a partition that are on a slow disk.
+// slow returns the replicas of a partition that are on a slow disk.
 func (img *Image) slow(p *partition) (slow ReplicaSet) {
 	for i, id := range p.replicas {
 		if b := img.broker(id); b != nil && b.slow(p.dirs[i]) {

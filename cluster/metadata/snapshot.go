@@ -68,7 +68,7 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 	return &d.Image, nil
 }
 
-// restore() validates the decoded lists and builds the lookup tables.
+// restore validates the decoded lists and builds the lookup tables.
 func (d *draft) restore(topics []*topic) error {
 	inOrder := slices.IsSortedFunc(d.brokers, func(a, b *broker) int { return ascending(a.ID, b.ID) }) &&
 		slices.IsSortedFunc(topics, func(a, b *topic) int { return ascending(a.number, b.number) }) &&
@@ -130,7 +130,7 @@ func (d *draft) restore(topics []*topic) error {
 	return nil
 }
 
-// ascending() is a comparison for IsSortedFunc. With it, a list with duplicates does not count as sorted.
+// ascending is a comparison for IsSortedFunc. With it, a list with duplicates does not count as sorted.
 func ascending[T cmp.Ordered](later, earlier T) int {
 	if later > earlier {
 		return 1
@@ -168,7 +168,7 @@ func (d *draft) restoreReports(reports []report) error {
 	return nil
 }
 
-// fields() writes or reads all parts after the version. Topics and reports are lists here, while the image has them in
+// fields writes or reads all parts after the version. Topics and reports are lists here, while the image has them in
 // sorted sets.
 func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	number(f, &img.index)
@@ -249,7 +249,7 @@ func (t *topic) head(f *codec) {
 	f.settings(&t.configs)
 }
 
-// write() encodes a topic, one partition after the other. Unlike readTopic, it builds no list of all partitions: such a list would
+// write encodes a topic, one partition after the other. Unlike readTopic, it builds no list of all partitions: such a list would
 // take as much memory as the image.
 func (t *topic) write(f *codec) {
 	t.head(f)
@@ -323,7 +323,7 @@ func (p *partition) fields(f *codec) {
 	}
 }
 
-// validate() checks a decoded partition. If the partition is malformed, validate sets the error of r.
+// validate checks a decoded partition. If the partition is malformed, validate sets the error of r.
 func (p *partition) validate(r *reader) {
 	n := len(p.replicas)
 	switch {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// The type sorted is an immutable ordered set, stored in leaves of bounded size. A change returns a new set, which shares all
+// sorted is an immutable ordered set, stored in leaves of bounded size. A change returns a new set, which shares all
 // leaves but one with the old set. Each change also copies the list of leaves: about 2 KB for 10,000 items, and 200 KB for a
 // million. A deeper tree would pay off only for more items.
 type sorted[T any] struct {
@@ -15,11 +15,11 @@ type sorted[T any] struct {
 
 const maxLeaf = 128
 
-// The type position compares an item with the key that a search looks for. The result is 0 if the item has this key, and
+// position compares an item with the key that a search looks for. The result is 0 if the item has this key, and
 // negative if the item comes before the key.
 type position[T any] func(item T) int
 
-// locate() returns the place of an item in the set: its leaf and its index in the leaf. If the set lacks the item, the result
+// locate returns the place of an item in the set: its leaf and its index in the leaf. If the set lacks the item, the result
 // is the place at which the item would be inserted.
 func (s sorted[T]) locate(at position[T]) (leaf, i int, found bool) {
 	leaf, _ = slices.BinarySearchFunc(s.leaves, struct{}{}, func(l []T, _ struct{}) int {
@@ -45,7 +45,7 @@ func (s sorted[T]) find(at position[T]) (item T, found bool) {
 	return s.leaves[leaf][i], true
 }
 
-// with() returns a new set that has the items of s and the given item, which replaces an item with the same key.
+// with returns a new set that has the items of s and the given item, which replaces an item with the same key.
 func (s sorted[T]) with(item T, at position[T]) sorted[T] {
 	leaf, i, found := s.locate(at)
 	switch {
@@ -68,7 +68,7 @@ func (s sorted[T]) with(item T, at position[T]) sorted[T] {
 	return s.replace(leaf, 1, slices.Clone(changed[:half]), slices.Clone(changed[half:]))
 }
 
-// without() returns a new set that lacks the item for which at() returns 0. If s has no such item, the result is s.
+// without returns a new set that lacks the item for which at returns 0. If s has no such item, the result is s.
 func (s sorted[T]) without(at position[T]) sorted[T] {
 	leaf, i, found := s.locate(at)
 	if !found {
@@ -82,7 +82,7 @@ func (s sorted[T]) without(at position[T]) sorted[T] {
 	return s.replace(leaf, -1, append(append(changed, old[:i]...), old[i+1:]...))
 }
 
-// replace() replaces the leaf at an index by other leaves, and returns the new set. If the index is the number of leaves,
+// replace replaces the leaf at an index by other leaves, and returns the new set. If the index is the number of leaves,
 // the other leaves are appended. growth is the change of the number of items.
 func (s sorted[T]) replace(leaf, growth int, others ...[]T) sorted[T] {
 	leaves := make([][]T, 0, len(s.leaves)+1)
@@ -93,7 +93,7 @@ func (s sorted[T]) replace(leaf, growth int, others ...[]T) sorted[T] {
 	return sorted[T]{leaves: leaves, size: s.size + growth}
 }
 
-// replaced() returns s with the given items in place of those with the same keys. The given items must be sorted, and s must have
+// replaced returns s with the given items in place of those with the same keys. The given items must be sorted, and s must have
 // an item with each of their keys. Each leaf with changes is copied once.
 func (s sorted[T]) replaced(items []T, compare func(a, b T) int) sorted[T] {
 	if len(items) == 0 {
@@ -120,7 +120,7 @@ func (s sorted[T]) replaced(items []T, compare func(a, b T) int) sorted[T] {
 
 func (s sorted[T]) len() int { return s.size }
 
-// all() yields the items in order.
+// all yields the items in order.
 func (s sorted[T]) all() iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for _, leaf := range s.leaves {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type topic is a topic with all its partitions, which are stored in chunks:
+// topic is a topic with all its partitions, which are stored in chunks:
 //
 //	topic ── chunks ──> [ *chunk | *chunk | ... ]
 //	                       |
@@ -39,11 +39,11 @@ type chunk struct {
 	dirs     []directory
 }
 
-// The type directory is the number of a log directory of a broker, counted from 1 in the order in which the broker first
+// directory is the number of a log directory of a broker, counted from 1 in the order in which the broker first
 // registered them. 0 is an unknown directory.
 type directory uint8
 
-// The type state is the state of one partition in the metadata log. A set of replicas has one bit for each replica.
+// state is the state of one partition in the metadata log. A set of replicas has one bit for each replica.
 type state struct {
 	leaderEpoch    wire.LeaderEpoch
 	partitionEpoch wire.PartitionEpoch
@@ -62,7 +62,7 @@ type state struct {
 
 const noLeader int8 = -1
 
-// The type partition is a copy of one partition, on which rules compute the next state. A change of the copy does not
+// partition is a copy of one partition, on which rules compute the next state. A change of the copy does not
 // change the image.
 type partition struct {
 	state
@@ -89,7 +89,7 @@ func (c *chunk) partition(t *topic, number int32) partition {
 	}
 }
 
-// member() returns the set with only the replica of a broker. The set is empty if the broker has no replica.
+// member returns the set with only the replica of a broker. The set is empty if the broker has no replica.
 func (p *partition) member(broker wire.BrokerID) ReplicaSet {
 	i := slices.Index(p.replicas, broker)
 	if i < 0 {
@@ -107,7 +107,7 @@ func (p *partition) leaderID() wire.BrokerID {
 	return p.replicas[p.leader]
 }
 
-// brokers() returns the members of a set in the order of the replicas. The caller must not change the result, which can
+// brokers returns the members of a set in the order of the replicas. The caller must not change the result, which can
 // be part of the image.
 func (p *partition) brokers(set ReplicaSet) []wire.BrokerID {
 	switch {
@@ -125,13 +125,13 @@ func (p *partition) brokers(set ReplicaSet) []wire.BrokerID {
 	return ids
 }
 
-// all() returns the set of all replicas.
+// all returns the set of all replicas.
 func (p *partition) all() ReplicaSet { return 1<<len(p.replicas) - 1 }
 
 func (s ReplicaSet) has(i int) bool { return s&(1<<i) != 0 }
 func (s ReplicaSet) size() int      { return bits.OnesCount16(uint16(s)) }
 
-// change() returns the record that brings the partition into this state, in the next partition epoch.
+// change returns the record that brings the partition into this state, in the next partition epoch.
 func (p *partition) change() PartitionChange {
 	c := PartitionChange{
 		Topic:          p.topic,
@@ -153,7 +153,7 @@ func (p *partition) change() PartitionChange {
 }
 
 // withStates returns a copy of t in which the states of some partitions are changed. It passes a copy of each of these
-// states to set(), which changes the copy. Each chunk is copied once.
+// states to set, which changes the copy. Each chunk is copied once.
 func (t *topic) withStates(numbers []int32, set func(i int, st *state)) *topic {
 	next := *t
 	next.chunks = slices.Clone(t.chunks)
@@ -196,7 +196,7 @@ func (t *topic) withAssignments(changed []partition) *topic {
 	return &next
 }
 
-// count() adds a partition to t.leaderless if it has no leader, and to t.reassigning if it is being reassigned. The
+// count adds a partition to t.leaderless if it has no leader, and to t.reassigning if it is being reassigned. The
 // parameter change is 1 to add the partition, or -1 to subtract it.
 func (t *topic) count(st *state, change int32) {
 	if st.leader == noLeader {
@@ -259,7 +259,7 @@ func (c chunk) extended(added []partition) *chunk {
 	return next
 }
 
-// hosts() returns the brokers that have a replica of the topic, sorted by id.
+// hosts returns the brokers that have a replica of the topic, sorted by id.
 func (t *topic) hosts() []wire.BrokerID {
 	var ids []wire.BrokerID
 	for _, c := range t.chunks {
@@ -270,7 +270,7 @@ func (t *topic) hosts() []wire.BrokerID {
 	return ids
 }
 
-// hostedBy yields the partitions that have a replica on a broker. It stops and returns false once yield() returns
+// hostedBy yields the partitions that have a replica on a broker. It stops and returns false once yield returns
 // false.
 func (t *topic) hostedBy(broker wire.BrokerID, yield func(partition) bool) bool {
 	for i, c := range t.chunks {
@@ -288,7 +288,7 @@ func (t *topic) hostedBy(broker wire.BrokerID, yield func(partition) bool) bool 
 	return true
 }
 
-// all() yields every partition.
+// all yields every partition.
 func (t *topic) all(yield func(partition) bool) {
 	for i, c := range t.chunks {
 		for j := range c.states {
@@ -299,7 +299,7 @@ func (t *topic) all(yield func(partition) bool) {
 	}
 }
 
-// setting() returns the value of a key in settings, which must be sorted by key.
+// setting returns the value of a key in settings, which must be sorted by key.
 func setting(settings []Setting, key string) (string, bool) {
 	i, found := slices.BinarySearchFunc(settings, key, func(s Setting, key string) int {
 		return cmp.Compare(s.Key, key)

@@ -71,7 +71,7 @@ type topicDefaults struct {
 
 type compressionLevels struct{ gzip, lz4, zstd int }
 
-// set() changes the level of one codec, if key is the key of a compression level.
+// set changes the level of one codec, if key is the key of a compression level.
 func (l *compressionLevels) set(key string, level int) {
 	switch key {
 	case "compression.gzip.level":
@@ -106,7 +106,7 @@ func defaultsFrom(src sources) *topicDefaults {
 	return d
 }
 
-// with() returns the configuration of a topic: the topic's own settings, and the defaults for all other keys. It must be fast,
+// with returns the configuration of a topic: the topic's own settings, and the defaults for all other keys. It must be fast,
 // since listeners call it for every request. So it copies the defaults, and then sets only the keys that the topic sets itself.
 func (d *topicDefaults) with(t *topic) TopicConfig {
 	c := d.TopicConfig
@@ -122,8 +122,8 @@ func (d *topicDefaults) with(t *topic) TopicConfig {
 	return c
 }
 
-// set() changes the field that belongs to a key. The value must be valid. The key internal.segment.bytes has priority over
-// segment.bytes. Keys are set in alphabetical order, so set() gets internal.segment.bytes first, and then ignores segment.bytes.
+// set changes the field that belongs to a key. The value must be valid. The key internal.segment.bytes has priority over
+// segment.bytes. Keys are set in alphabetical order, so set gets internal.segment.bytes first, and then ignores segment.bytes.
 func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	number := func() int64 { n, _ := strconv.ParseInt(value, 10, 64); return n }
 	yes := func() bool { v, _ := parseBool(value); return v }

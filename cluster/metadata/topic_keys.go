@@ -55,7 +55,7 @@ const (
 	hourMillis   = 60 * minuteMillis
 )
 
-// synonym() returns a list with one Synonym: a broker key whose values need no conversion to another unit.
+// synonym returns a list with one Synonym: a broker key whose values need no conversion to another unit.
 func synonym(name string) []Synonym { return []Synonym{{Name: name}} }
 
 var (

@@ -32,7 +32,7 @@ func NearestTopicKey(key string) string {
 	return nearest(topicKeys, key)
 }
 
-// nearest() returns the name with the smallest edit distance to key. It returns "" if that distance is more than half the
+// nearest returns the name with the smallest edit distance to key. It returns "" if that distance is more than half the
 // length of key, or if key has more than 128 bytes.
 func nearest(keys []ConfigKey, key string) string {
 	if len(key) > 128 {

@@ -6,11 +6,11 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type level is a kind of quota entity. For example, {user: named, client: together} is the level of the entities that
+// level is a kind of quota entity. For example, {user: named, client: together} is the level of the entities that
 // name a user and no client id. A client belongs to one entity of each level.
 type level struct{ user, client scope }
 
-// The type scope says which users, or which client ids, belong to an entity.
+// scope says which users, or which client ids, belong to an entity.
 type scope int8
 
 const (
@@ -19,7 +19,7 @@ const (
 	others                // Kafka's default entity: all users or client ids that no other entity names, each with a separate limit
 )
 
-// The variable "levels" lists the kinds of quota entities that can apply to a client, in the order of precedence.
+// levels lists the kinds of quota entities that can apply to a client, in the order of precedence.
 var levels = [...]level{
 	{user: named, client: named},
 	{user: named, client: others},
@@ -31,7 +31,7 @@ var levels = [...]level{
 	{user: together, client: others},
 }
 
-// The type index has the limits that are set.
+// index has the limits that are set.
 type index struct {
 	clients   map[wire.QuotaKey]*[len(levels)]map[wire.QuotaShare]float64 // by key, by index in levels, and by the names in the entity
 	addresses map[string]float64                                          // connection_creation_rate by IP address; "" for the default
@@ -54,7 +54,7 @@ func (l *Limits) Limit(key wire.QuotaKey, user, clientID string) (limit float64,
 	return 0, wire.QuotaShare{}, false
 }
 
-// entity() returns the user and the client id of the entity that a client belongs to at this level. If the entity does not name
+// entity returns the user and the client id of the entity that a client belongs to at this level. If the entity does not name
 // one of the two, that field is "".
 func (l level) entity(user, clientID string) (names wire.QuotaShare) {
 	if l.user == named {
@@ -66,7 +66,7 @@ func (l level) entity(user, clientID string) (names wire.QuotaShare) {
 	return names
 }
 
-// share() returns the clients that share one limit with the given client at this level.
+// share returns the clients that share one limit with the given client at this level.
 func (l level) share(user, clientID string) (clients wire.QuotaShare) {
 	if l.user != together {
 		clients.User = user

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type key is a kind of limit, such as producer_byte_rate, with its valid values.
+// key is a kind of limit, such as producer_byte_rate, with its valid values.
 type key struct {
 	name    wire.QuotaKey
 	ip      bool // for IP addresses, not for users and client ids
@@ -38,7 +38,7 @@ func Known(entry *wire.QuotaEntry) bool {
 		ascending(entry.Values, func(a, b wire.QuotaValue) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// ascending() reports whether a list is sorted, and has no duplicates.
+// ascending reports whether a list is sorted, and has no duplicates.
 func ascending[T any](list []T, compare func(a, b T) int) bool {
 	for i := 1; i < len(list); i++ {
 		if compare(list[i-1], list[i]) >= 0 {

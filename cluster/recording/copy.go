@@ -28,7 +28,7 @@ func deepCopy(value any) (copied any, steps int) {
 type copier struct {
 	rules  string                    // import path of the package with the rules
 	copies map[pointer]reflect.Value // from each pointer in the original to the pointer to its copy
-	steps  int                       // one for each call of separate(), and one for every 64 bytes of a slice
+	steps  int                       // one for each call of separate, and one for every 64 bytes of a slice
 }
 
 type pointer struct {
@@ -38,7 +38,7 @@ type pointer struct {
 
 func pointerOf(v reflect.Value) pointer { return pointer{v.UnsafePointer(), v.Type()} }
 
-// pointer() returns a pointer to a deep copy.
+// pointer returns a pointer to a deep copy.
 func (c *copier) pointer(from reflect.Value) reflect.Value {
 	key := pointerOf(from)
 	to, known := c.copies[key]
@@ -51,7 +51,7 @@ func (c *copier) pointer(from reflect.Value) reflect.Value {
 	return to
 }
 
-// separate() turns v from a shallow copy into a deep copy. It replaces everything that v shares with the original by a new copy.
+// separate turns v from a shallow copy into a deep copy. It replaces everything that v shares with the original by a new copy.
 // v must be addressable.
 func (c *copier) separate(v reflect.Value) {
 	if c.steps++; c.steps > maxCopied || !c.shares(v.Type()) {
@@ -119,7 +119,7 @@ func (c *copier) table(v reflect.Value) {
 
 var viewInterface = reflect.TypeFor[wire.View]()
 
-// sharingFields returns the indexes of the fields of a struct for which shares() returns true.
+// sharingFields returns the indexes of the fields of a struct for which shares returns true.
 func (c *copier) sharingFields(t reflect.Type) (fields []int) {
 	if known, ok := sharing.Load(t); ok {
 		return known.([]int)
@@ -137,7 +137,7 @@ func (c *copier) sharingFields(t reflect.Type) (fields []int) {
 // results for a type: for example, only copiers for package replica copy types of package replica.
 var sharing sync.Map // from reflect.Type to []int
 
-// shares() returns whether a simple assignment of a value of this type gives a copy that shares changeable memory with the
+// shares returns whether a simple assignment of a value of this type gives a copy that shares changeable memory with the
 // original.
 func (c *copier) shares(t reflect.Type) bool {
 	switch t.Kind() {
@@ -163,7 +163,7 @@ func addressableCopy(v reflect.Value) reflect.Value {
 	return copied
 }
 
-// accessible() lets reflection read and set an unexported field.
+// accessible lets reflection read and set an unexported field.
 func accessible(field reflect.Value) reflect.Value {
 	return reflect.NewAt(field.Type(), unsafe.Pointer(field.UnsafeAddr())).Elem()
 }

@@ -92,7 +92,7 @@ func (f *Failure) Test() ([]byte, error) {
 }
 
 // packagesOf returns the names that Go statements use before a dot, such as packages. It also returns the functions
-// that the statements call without a package, such as at().
+// that the statements call without a package, such as at.
 func packagesOf(statements string) (map[string]bool, error) {
 	file, err := parser.ParseFile(token.NewFileSet(), "", "package p\nfunc f() {\n"+statements+"\n}", parser.SkipObjectResolution)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type printer prints values as Go source for a test. The test is in the same package as the recorded rules (see Rules), so the
+// printer prints values as Go source for a test. The test is in the same package as the recorded rules (see Rules), so the
 // source may also name types and fields that are not exported.
 type printer struct {
 	rules *Rules
@@ -40,7 +40,7 @@ func Literal(rules string, value any) string {
 	return p.literal(value)
 }
 
-// zeroTime is the time that at(0) returns in a test. Expressions contain times as calls of the test's function at().
+// zeroTime is the time that at(0) returns in a test. Expressions contain times as calls of the test's function at.
 var zeroTime = time.Unix(1_000_000_000, 0)
 
 // newPrinter returns a printer for the parts of a recording: for the state before the first part, and the arguments of all
@@ -58,7 +58,7 @@ func newPrinter(rules *Rules, parts []*part) *printer {
 	return p
 }
 
-// declarations() returns statements that define the variables for pointers that occur several times.
+// declarations returns statements that define the variables for pointers that occur several times.
 func (p *printer) declarations() (statements []string) {
 	for i, v := range p.shared {
 		statements = append(statements, fmt.Sprintf("x%d := new(%s)", i+1, p.typeName(v.Type().Elem())))
@@ -71,7 +71,7 @@ func (p *printer) declarations() (statements []string) {
 	return statements
 }
 
-// visit() gives a variable to each pointer that occurs several times. Each View also gets a variable, because its printed source can be long.
+// visit gives a variable to each pointer that occurs several times. Each View also gets a variable, because its printed source can be long.
 func (p *printer) visit(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -108,7 +108,7 @@ func (p *printer) visit(v reflect.Value) {
 	}
 }
 
-// literal() returns an expression for a value. Fields with zero values are left out. The function that generates ids becomes one that
+// literal returns an expression for a value. Fields with zero values are left out. The function that generates ids becomes one that
 // returns the recorded ids. Other functions and channels become nil.
 func (p *printer) literal(value any) string {
 	var b strings.Builder
@@ -289,7 +289,7 @@ func (p *printer) inPackage(t reflect.Type) bool {
 	return strings.HasSuffix(t.PkgPath(), "/"+p.rules.Package)
 }
 
-// time() returns an expression for a time in nanoseconds since 1970. The test defines the function at().
+// time returns an expression for a time in nanoseconds since 1970. The test defines the function at.
 func (p *printer) time(at int64) string { return "at(" + strconv.FormatInt(at-p.base, 10) + ")" }
 
 func (p *printer) timeOf(t time.Time) string {

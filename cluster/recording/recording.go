@@ -108,7 +108,7 @@ func (r *Recording) Begin(rules *Rules, value any, now time.Time) {
 // Created sets the value that the first call has created.
 func (r *Recording) Created(value any) { r.value = value }
 
-// next() begins a new part with a copy of the present state, and removes the calls of the oldest part.
+// next begins a new part with a copy of the present state, and removes the calls of the oldest part.
 func (r *Recording) next() {
 	state, steps := deepCopy(r.value)
 	if state == nil {
@@ -120,7 +120,7 @@ func (r *Recording) next() {
 	r.newer = part{state: state, begun: r.last, scale: 1 + steps/stepsPerPart, calls: free}
 }
 
-// records() returns whether the next call is recorded. It begins a new part if necessary.
+// records returns whether the next call is recorded. It begins a new part if necessary.
 func (r *Recording) records() bool {
 	switch {
 	case r.paused > 1:
@@ -253,7 +253,7 @@ func (r *Recording) Statements() (rules string, statements []string) {
 	return r.rules.Package, statements
 }
 
-// statements() returns the calls of a part.
+// statements returns the calls of a part.
 func (p *part) statements(calls Calls, source *printer) (all []string) {
 	rest, values, at := p.calls, p.values, p.begun
 	number := func() int64 {

@@ -149,7 +149,7 @@ func TestReplayHasMetadataAndIDsThatRulesKeep(t *testing.T) {
 	}
 }
 
-// The type keeper is a state that keeps the metadata and a function that generates ids.
+// keeper is a state that keeps the metadata and a function that generates ids.
 type keeper struct {
 	generate Generator
 	view     wire.View

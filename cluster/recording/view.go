@@ -96,7 +96,7 @@ func (g *Guard) Allows(c *wire.Caller, o wire.Operation, r wire.Resource) bool {
 	return i >= 0 && g.Checks[i].Allowed
 }
 
-// The type watched wraps a metadata image for the rules. When the rules read metadata, it copies this metadata into watched.seen.
+// watched wraps a metadata image for the rules. When the rules read metadata, it copies this metadata into watched.seen.
 // The rules may keep a *watched in place of the image. A recording keeps only watched.seen, so that it does not hold old images in
 // memory.
 type watched struct {
@@ -104,7 +104,7 @@ type watched struct {
 	seen *View
 }
 
-// watch() wraps the image for a call of the rules. Calls with the same image share a *watched, until the garbage
+// watch wraps the image for a call of the rules. Calls with the same image share a *watched, until the garbage
 // collector frees it.
 func (r *Recording) watch(image wire.View) *watched {
 	if w := r.watched.Value(); w != nil && w.View == image {

@@ -246,7 +246,7 @@ func (f *Follower) Synced(upTo wire.Offset) FollowerEffects {
 	return effects
 }
 
-// accepts() reports whether the follower handles a message: the message has this epoch and is for this run of the actor,
+// accepts reports whether the follower handles a message: the message has this epoch and is for this run of the actor,
 // and no truncation is in progress.
 func (f *Follower) accepts(epoch wire.LeaderEpoch, incarnation wire.Incarnation, run uint64) bool {
 	return epoch == f.epoch && incarnation == f.self.Incarnation && run == f.run() && !f.truncating
@@ -256,7 +256,7 @@ func (f *Follower) accepts(epoch wire.LeaderEpoch, incarnation wire.Incarnation,
 // cannot commit them.
 func (f *Follower) safeEnd() wire.Offset { return safeEnd(f.fsync, f.log.End, f.log.Flushed) }
 
-// position() returns a Position for the leader, or nil without a leader.
+// position returns a Position for the leader, or nil without a leader.
 func (f *Follower) position() wire.PeerMessage {
 	if f.leader == wire.NoBroker {
 		return nil

@@ -10,7 +10,7 @@ import (
 
 var broker2 = Self{Broker: 2, Incarnation: 12, Run: 1}
 
-// following() returns a follower of broker 1 in epoch 7, under durability=fsync.
+// following returns a follower of broker 1 in epoch 7, under durability=fsync.
 func following(flushed wire.Offset, own epochs, watermark wire.Offset) *Follower {
 	f, _ := NewFollower(broker2, 1, 7, FollowerLog{End: own.end, Flushed: flushed, HighWatermark: watermark, LastEpoch: own.last()}, true, true)
 	return f

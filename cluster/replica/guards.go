@@ -129,7 +129,7 @@ func (p *Producers) needsNoGuard(b Batch) bool {
 	return known != nil && (b.Epoch < known.epoch || b.Epoch == known.epoch && known.currentTxnStart != wire.NoOffset)
 }
 
-// ask() creates the guard of a producer. The parameter "previous" is nil, or an old guard of the producer that the
+// ask creates the guard of a producer. The parameter "previous" is nil, or an old guard of the producer that the
 // coordinator could not confirm.
 func (g *Guards[T]) ask(b Batch, previous *guard[T], now time.Time) *guard[T] {
 	g.numbered++

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type guarded is a leader's log with its Guards. The Guards hold back the first batch of a transaction until the
+// guarded is a leader's log with its Guards. The Guards hold back the first batch of a transaction until the
 // coordinator has confirmed the transaction (guards.go). In these tests, a string stands for each batch.
 type guarded struct {
 	*testing.T
@@ -24,7 +24,7 @@ func newGuarded(t *testing.T) *guarded {
 	return &guarded{T: t, partitionLog: l, guards: NewGuards[string](l.Producers, 10_000), now: time.Unix(1000, 0)}
 }
 
-// admit() passes a batch to the guards, and appends the batch unless it is refused or has to wait.
+// admit passes a batch to the guards, and appends the batch unless it is refused or has to wait.
 func (g *guarded) admit(b Batch, name string) (Admission[string], error) {
 	g.Helper()
 	a, err := g.guards.Admit(b, 100, name, g.now)
@@ -39,7 +39,7 @@ func (g *guarded) admit(b Batch, name string) (Admission[string], error) {
 	return a, err
 }
 
-// ask() admits a batch that has to wait for the coordinator, and returns the number of the batch's guard.
+// ask admits a batch that has to wait for the coordinator, and returns the number of the batch's guard.
 func (g *guarded) ask(b Batch, name string) uint64 {
 	g.Helper()
 	a, err := g.admit(b, name)
@@ -49,7 +49,7 @@ func (g *guarded) ask(b Batch, name string) uint64 {
 	return a.Ask
 }
 
-// marked() appends a marker, and returns the batches that no longer wait.
+// marked appends a marker, and returns the batches that no longer wait.
 func (g *guarded) marked(m Marker) Released[string] {
 	g.mark(m)
 	return g.guards.Ended(m)

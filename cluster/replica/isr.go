@@ -2,7 +2,7 @@ package replica
 
 import "time"
 
-// propose() asks the controller for another ISR if the committed ISR should change. It does nothing while a proposal is pending.
+// propose asks the controller for another ISR if the committed ISR should change. It does nothing while a proposal is pending.
 //
 // A follower may join once it has all committed records, and all records that the leader had when its epoch began. The second condition is
 // needed because the high watermark of a new leader may be out of date. Only the incarnation that acknowledged these records joins (KIP-903).
@@ -63,13 +63,13 @@ func (l *Leader) mayPropose() bool {
 	return true
 }
 
-// qualifies() reports whether a follower may join the ISR.
+// qualifies reports whether a follower may join the ISR.
 func (l *Leader) qualifies(f *follower) bool {
 	return f.eligible && !f.tooSlow && f.linked && f.matched && f.confirmed && f.incarnation == f.registered &&
 		l.acknowledged(f) >= max(l.highWatermark, l.epochStart)
 }
 
-// lags() reports whether the lag timer of a follower in the ISR has run for longer than maxLag. For example, the timer
+// lags reports whether the lag timer of a follower in the ISR has run for longer than maxLag. For example, the timer
 // starts when the leader's log ends at offset 100. Once the follower has acknowledged the records below 100, the timer
 // starts again for the present log end offset. No timer runs while everything is acknowledged.
 func (l *Leader) lags(f *follower, now time.Time) bool {

@@ -188,7 +188,7 @@ func (l *Leader) CheckDelete(offset wire.Offset) (wire.Offset, error) {
 	return max(offset, l.start), nil
 }
 
-// advance() raises the high watermark to the end of the records that are safe on the whole ISR, if the committed ISR is
+// advance raises the high watermark to the end of the records that are safe on the whole ISR, if the committed ISR is
 // large enough. A pending proposal may add replicas to the ISR. These replicas can hold the high watermark back, but do
 // not count for min.insync.replicas.
 func (l *Leader) advance(effects *Effects) {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type follower is what a leader knows about another replica.
+// follower is what a leader knows about another replica.
 //
 //	unmatched --Position: its log is a prefix of the leader's--> matched, streaming
 //	   ^   |                                                        |
@@ -125,7 +125,7 @@ func (l *Leader) find(b wire.BrokerID) *follower {
 	return nil
 }
 
-// unmatch() clears what the leader knows about the follower's log. Another run of the follower's actor may have a shorter
+// unmatch clears what the leader knows about the follower's log. Another run of the follower's actor may have a shorter
 // log.
 func (f *follower) unmatch() {
 	f.matched, f.streaming, f.confirmed = false, false, false
@@ -150,7 +150,7 @@ func (l *Leader) LinkDown(b wire.BrokerID) {
 	}
 }
 
-// probe() stops the stream to a follower and asks where its log ends.
+// probe stops the stream to a follower and asks where its log ends.
 func (l *Leader) probe(f *follower, now time.Time, effects *Effects) {
 	f.streaming = false
 	f.probes, f.probedAt = f.probes+1, now
@@ -201,7 +201,7 @@ func (l *Leader) Positioned(m *wire.Position, log Epochs, now time.Time) (effect
 	return effects
 }
 
-// compare() returns the truncation that a follower needs, or nil if its log is a prefix of the leader's. The follower's log is a prefix if
+// compare returns the truncation that a follower needs, or nil if its log is a prefix of the leader's. The follower's log is a prefix if
 // its last epoch is also in the leader's log, and extends there at least to the follower's log end offset. If the follower's log ends
 // below the leader's log start, the follower must replace it by an empty log.
 //
@@ -259,7 +259,7 @@ func (l *Leader) Acknowledged(m *wire.Appended, now time.Time) (effects Effects)
 	return effects
 }
 
-// confirm() sets f.confirmed if the follower's image has reached this leader epoch. Only then may the follower join the ISR.
+// confirm sets f.confirmed if the follower's image has reached this leader epoch. Only then may the follower join the ISR.
 func (l *Leader) confirm(f *follower, confirmed bool, now time.Time, effects *Effects) {
 	if confirmed && !f.confirmed {
 		f.confirmed = true
@@ -267,7 +267,7 @@ func (l *Leader) confirm(f *follower, confirmed bool, now time.Time, effects *Ef
 	}
 }
 
-// progressed() updates the lag timer, the high watermark and the ISR after a follower has acknowledged new records.
+// progressed updates the lag timer, the high watermark and the ISR after a follower has acknowledged new records.
 func (l *Leader) progressed(f *follower, now time.Time, effects *Effects) {
 	if f.lagTimer && l.acknowledged(f) >= f.lagTarget {
 		f.lagTimer = false
@@ -292,7 +292,7 @@ func (l *Leader) Lacking() (lacking []wire.BrokerID) {
 	return lacking
 }
 
-// acknowledged() returns the end of the records that are safe on the follower (see safeEnd), or NoOffset before the
+// acknowledged returns the end of the records that are safe on the follower (see safeEnd), or NoOffset before the
 // follower is matched.
 func (l *Leader) acknowledged(f *follower) wire.Offset {
 	if !f.matched {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type epochs is a log without its records: where each epoch begins, and the log end offset.
+// epochs is a log without its records: where each epoch begins, and the log end offset.
 type epochs struct {
 	begins []wire.EpochEnd // in this list, EndOffset is the first offset of the epoch, not its end
 	end    wire.Offset
@@ -30,7 +30,7 @@ func (e epochs) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 	return found
 }
 
-// log() builds a log from pairs of an epoch and its number of records.
+// log builds a log from pairs of an epoch and its number of records.
 func log(pairs ...int) (e epochs) {
 	for i := 0; i < len(pairs); i += 2 {
 		e.begins = append(e.begins, wire.EpochEnd{LeaderEpoch: wire.LeaderEpoch(pairs[i]), EndOffset: e.end})
@@ -46,7 +46,7 @@ func (e epochs) last() wire.LeaderEpoch {
 	return e.begins[len(e.begins)-1].LeaderEpoch
 }
 
-// three() returns a partition on brokers 1, 2 and 3 with the given ISR. Broker 1 leads in epoch 7.
+// three returns a partition on brokers 1, 2 and 3 with the given ISR. Broker 1 leads in epoch 7.
 func three(isr ...wire.BrokerID) Leadership {
 	return Leadership{
 		Self: 1, LeaderEpoch: 7, PartitionEpoch: 20,
@@ -57,14 +57,14 @@ func three(isr ...wire.BrokerID) Leadership {
 	}
 }
 
-// next() returns the state in the next partition epoch, with the given ISR.
+// next returns the state in the next partition epoch, with the given ISR.
 func next(l Leadership, isr ...wire.BrokerID) Leadership {
 	l.PartitionEpoch++
 	l.ISR = isr
 	return l
 }
 
-// position() is the Position of a broker whose whole log is flushed.
+// position is the Position of a broker whose whole log is flushed.
 func position(b wire.BrokerID, lastEpoch wire.LeaderEpoch, end wire.Offset) *wire.Position {
 	return &wire.Position{
 		Sender: b, LeaderEpoch: 7, Incarnation: wire.Incarnation(10 + b), Run: 1,
@@ -79,7 +79,7 @@ func ack(b wire.BrokerID, end, flushed wire.Offset) *wire.Appended {
 	}
 }
 
-// leading() returns a leader whose log is flushed. The brokers in the parameter "matched" have reported the same log to this leader.
+// leading returns a leader whose log is flushed. The brokers in the parameter "matched" have reported the same log to this leader.
 func leading(leadership Leadership, own epochs, matched ...wire.BrokerID) *Leader {
 	l, _ := NewLeader(leadership, LogState{End: own.end, Flushed: own.end}, t0)
 	for _, b := range matched {
@@ -88,7 +88,7 @@ func leading(leadership Leadership, own epochs, matched ...wire.BrokerID) *Leade
 	return l
 }
 
-// stream() sends broker 2 an Append with all records up to an offset, and returns this Append.
+// stream sends broker 2 an Append with all records up to an offset, and returns this Append.
 func stream(l *Leader, upTo wire.Offset) *wire.Append {
 	var m wire.Append
 	l.Header(2, &m)

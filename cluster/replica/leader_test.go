@@ -12,7 +12,7 @@ import (
 
 var t0 = time.Unix(1_700_000_000, 0)
 
-// single() is a partition with one replica.
+// single is a partition with one replica.
 func single(fsync bool) Leadership {
 	return Leadership{Self: 1, LeaderEpoch: 7, Replicas: []wire.BrokerID{1}, ISR: []wire.BrokerID{1}, MinISR: 1, Fsync: fsync}
 }

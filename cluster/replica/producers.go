@@ -137,7 +137,7 @@ func (p *Producers) Appended(b Batch, base wire.Offset, now int64) {
 	}
 }
 
-// find() returns the state of a producer. It adds an unknown producer.
+// find returns the state of a producer. It adds an unknown producer.
 func (p *Producers) find(id wire.ProducerID) *producer {
 	known := p.byID[id]
 	if known == nil {
@@ -150,7 +150,7 @@ func (p *Producers) find(id wire.ProducerID) *producer {
 	return known
 }
 
-// enter() sets the epoch. In a new epoch the sequences begin at 0 again, so enter removes the remembered batches.
+// enter sets the epoch. In a new epoch the sequences begin at 0 again, so enter removes the remembered batches.
 func (known *producer) enter(epoch wire.ProducerEpoch) {
 	if known.epoch != epoch {
 		known.epoch, known.batches = epoch, known.batches[:0]

@@ -14,7 +14,7 @@ func batch(epoch wire.ProducerEpoch, sequence wire.Sequence, count int32) Batch 
 	return Batch{Producer: 42, Epoch: epoch, Sequence: sequence, Count: count, Timestamp: 1000}
 }
 
-// appended() returns the state after batches were appended one after the other from offset 0.
+// appended returns the state after batches were appended one after the other from offset 0.
 func appended(batches ...Batch) *Producers {
 	p := NewProducers()
 	var base wire.Offset

@@ -129,7 +129,7 @@ type openTransactions struct {
 	count       int
 }
 
-// add() appends a producer whose transaction begins at the end of the log.
+// add appends a producer whose transaction begins at the end of the log.
 func (o *openTransactions) add(p *producer) {
 	if o.last == nil {
 		o.first = p
@@ -155,7 +155,7 @@ func (o *openTransactions) remove(p *producer) {
 	o.count--
 }
 
-// load() replaces the list by the open transactions of all producers.
+// load replaces the list by the open transactions of all producers.
 func (o *openTransactions) load(producers map[wire.ProducerID]*producer) {
 	*o = openTransactions{}
 	var open []*producer
@@ -188,7 +188,7 @@ func (e *endedTransactions) add(first, marker wire.Offset) {
 	*e = append(list, endedTransaction{first, marker})
 }
 
-// uncommitted() removes the transactions whose markers are below the high watermark, and returns the first offset of the
+// uncommitted removes the transactions whose markers are below the high watermark, and returns the first offset of the
 // oldest remaining transaction, or math.MaxInt64 if none remains.
 func (e *endedTransactions) uncommitted(highWatermark wire.Offset) wire.Offset {
 	for len(*e) > 0 && (*e)[0].marker < highWatermark {

@@ -37,7 +37,7 @@ func (w *Window) Acknowledge(c Call, m wire.MemberID, list []wire.AcknowledgedRe
 	w.answer(Answer{Call: c, Member: m}, now)
 }
 
-// check() validates the acknowledgements of a member.
+// check validates the acknowledgements of a member.
 func (w *Window) check(m wire.MemberID, list []wire.AcknowledgedRecords) error {
 	next := wire.Offset(0)
 	for i := range list {
@@ -84,7 +84,7 @@ func (w *Window) checkOwner(m wire.MemberID, r *wire.AcknowledgedRecords) (err e
 	return err
 }
 
-// apply() acknowledges the records between two offsets. All of them belong to the member.
+// apply acknowledges the records between two offsets. All of them belong to the member.
 func (w *Window) apply(first, end wire.Offset, t wire.AcknowledgeType, now time.Time) {
 	for _, s := range w.collect(first, min(end, w.end)) {
 		switch t {
@@ -140,7 +140,7 @@ func (w *Window) Cancel(c Call, now time.Time) {
 	}
 }
 
-// undelivered() returns the spans of r that the member has acquired, but not received yet.
+// undelivered returns the spans of r that the member has acquired, but not received yet.
 func (w *Window) undelivered(m wire.MemberID, r wire.AcquiredRecords) []span {
 	number, known := w.members.index[m]
 	if !known {
@@ -185,10 +185,10 @@ func (w *Window) giveBack(s span, now time.Time) {
 	w.set(s)
 }
 
-// finish() sets the state of records that no member will get again.
+// finish sets the state of records that no member will get again.
 func (w *Window) finish(s span, state wire.DeliveryState) { w.conclude(s, status{state: state}) }
 
-// conclude() gives the status "next" to records that no member will get again. The caller need not set next.deliveries.
+// conclude gives the status "next" to records that no member will get again. The caller need not set next.deliveries.
 func (w *Window) conclude(s span, next status) {
 	next.deliveries = s.deliveries
 	if s.state == wire.ShareAvailable {

@@ -41,19 +41,19 @@ type Delay struct {
 	Until       time.Time
 }
 
-// The type acquisition is the handling of one Fetch.
+// acquisition is the handling of one Fetch.
 type acquisition struct {
 	*Window
 	*Fetch
 
 	now      int64
 	taken    int
-	most     int // largest number of records that this delivery may have (see careful()); 0 for no limit
+	most     int // largest number of records that this delivery may have (see careful); 0 for no limit
 	acquired []wire.AcquiredRecords
 }
 
-// Acquire gives records to a member. Effects() returns the answer when the share coordinator has committed the
-// delivery, or at once if the member gets no records. If the member gets none, but Next() now returns a higher offset,
+// Acquire gives records to a member. Effects returns the answer when the share coordinator has committed the
+// delivery, or at once if the member gets no records. If the member gets none, but Next now returns a higher offset,
 // the leader should read the log from there and call Acquire again.
 func (w *Window) Acquire(f *Fetch, now time.Time) {
 	answer := Answer{Call: f.Call, Member: f.Member}
@@ -88,7 +88,7 @@ func (w *Window) Acquire(f *Fetch, now time.Time) {
 	w.answer(answer, now)
 }
 
-// skip() archives records that compaction has removed from the log, or that the group does not need.
+// skip archives records that compaction has removed from the log, or that the group does not need.
 func (a *acquisition) skip(first, end wire.Offset) {
 	if first >= end {
 		return
@@ -101,12 +101,12 @@ func (a *acquisition) skip(first, end wire.Offset) {
 	}
 }
 
-// room() returns how many more records the member can get.
+// room returns how many more records the member can get.
 func (a *acquisition) room() int {
 	return min(a.Records-a.taken, a.config.MaxLocks-a.counts[wire.ShareAcquired])
 }
 
-// take() acquires the available records of a batch. It returns false if the member gets no records of later batches.
+// take acquires the available records of a batch. It returns false if the member gets no records of later batches.
 func (a *acquisition) take(first, end wire.Offset) bool {
 	room := a.room()
 	if room <= 0 {
@@ -154,7 +154,7 @@ func (a *acquisition) take(first, end wire.Offset) bool {
 	return false
 }
 
-// careful() returns how many records of a span may be delivered together; 0 means all. A single record can make members fail again and
+// careful returns how many records of a span may be delivered together; 0 means all. A single record can make members fail again and
 // again, and each time all records of the delivery fail with it. So each further delivery has fewer records, and the last delivery has
 // a single record. Then only the bad record reaches the limit of deliveries.
 func (a *acquisition) careful(s span) int {
@@ -169,7 +169,7 @@ func (a *acquisition) careful(s span) int {
 	}
 }
 
-// acquire() gives a span to the member. newBatch tells whether a batch of the log begins with the span.
+// acquire gives a span to the member. newBatch tells whether a batch of the log begins with the span.
 func (a *acquisition) acquire(s span, newBatch bool) {
 	s.status = status{state: wire.ShareAcquired, deliveries: s.deliveries + 1, member: a.members.number(a.Member), until: never}
 	a.set(s)
@@ -186,7 +186,7 @@ func (a *acquisition) acquire(s span, newBatch bool) {
 	a.acquired = append(a.acquired, wire.AcquiredRecords{First: s.first, Last: s.end - 1, Deliveries: s.deliveries})
 }
 
-// delay() holds back records before their first delivery. Config.Pause decides about later deliveries. Delays are not
+// delay holds back records before their first delivery. Config.Pause decides about later deliveries. Delays are not
 // written to the share coordinator, because a new leader finds them in the log.
 func (a *acquisition) delay(first, end wire.Offset) {
 	for len(a.Delayed) > 0 && a.Delayed[0].First < end {

@@ -25,7 +25,7 @@ func DefaultConfig() Config {
 	return Config{MaxLocks: 2000, MaxDeliveries: 5, LockDuration: 30 * time.Second, Renew: true}
 }
 
-// pause() returns how long a record must wait for its next delivery after the given number of failed deliveries.
+// pause returns how long a record must wait for its next delivery after the given number of failed deliveries.
 func (c *Config) pause(deliveries int16) time.Duration {
 	if c.Pause <= 0 || deliveries <= 0 {
 		return 0
@@ -40,7 +40,7 @@ func (c *Config) pause(deliveries int16) time.Duration {
 	return min(pause, c.MaxPause)
 }
 
-// throttled() returns the number of failed deliveries after which the window suspects that the record itself makes members fail. From
+// throttled returns the number of failed deliveries after which the window suspects that the record itself makes members fail. From
 // then on, each further delivery of such records contains fewer of them.
 func (c *Config) throttled() int { return max(2, (c.MaxDeliveries+1)/2) }
 

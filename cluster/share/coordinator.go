@@ -23,9 +23,9 @@ import (
 type Coordinator struct {
 	config CoordinatorConfig
 	states map[wire.ShareKey]*state
-	// The field "logged" is the number of records in the log since the last checkpoint began.
+	// logged is the number of records in the log since the last checkpoint began.
 	logged int
-	// The field "pending" has the keys whose snapshots the present checkpoint must still write. The checkpoint takes keys from the end.
+	// pending has the keys whose snapshots the present checkpoint must still write. The checkpoint takes keys from the end.
 	pending []wire.ShareKey
 	mutant  Mutant
 }
@@ -46,7 +46,7 @@ type StateEffects struct {
 	Begins, Ends bool
 }
 
-// The type state is the persisted state of a share group in one partition.
+// state is the persisted state of a share group in one partition.
 type state struct {
 	snapshot int32 // snapshot epoch: the first snapshot has 0, the next one 1
 	epoch    int32 // state epoch; a reset of the offset raises it
@@ -115,7 +115,7 @@ func (c *Coordinator) Replay(r Record) error {
 	return nil
 }
 
-// merge() adds an update to a state.
+// merge adds an update to a state.
 func (s *state) merge(update *state) {
 	s.updates++
 	s.leader = max(s.leader, update.leader)
@@ -146,7 +146,7 @@ func (s *state) truncate(end wire.Offset) bool {
 	return true
 }
 
-// advance() moves the start offset, and drops the batches below it.
+// advance moves the start offset, and drops the batches below it.
 func (s *state) advance(start wire.Offset) {
 	if start <= s.start {
 		return
@@ -162,8 +162,8 @@ func (s *state) advance(start wire.Offset) {
 	}
 }
 
-// put() adds a batch. A write can arrive late or twice. So if batches overlap, put() keeps the one with more deliveries. If
-// they have equally many, put() keeps the one whose wire.DeliveryState has the higher number. Kafka does the same.
+// put adds a batch. A write can arrive late or twice. So if batches overlap, put keeps the one with more deliveries. If
+// they have equally many, put keeps the one whose wire.DeliveryState has the higher number. Kafka does the same.
 func (s *state) put(b wire.ShareStateBatch) {
 	b.First = max(b.First, s.start)
 	if b.First > b.Last {
@@ -256,7 +256,7 @@ func (t *stateTurn) handle(key wire.ShareKey, q wire.ShareStateRequest) (*wire.S
 	return nil, wire.Errorf(wire.InvalidRequest, "unknown request %T", q)
 }
 
-// initialize() creates or resets a state. A repeated request changes nothing.
+// initialize creates or resets a state. A repeated request changes nothing.
 func (t *stateTurn) initialize(key wire.ShareKey, s *state, q *wire.InitializeShareState) error {
 	created := &state{epoch: q.StateEpoch, start: max(q.StartOffset, wire.NoOffset), complete: -1, created: t.now}
 	if created.start >= 0 {
@@ -300,7 +300,7 @@ func (t *stateTurn) read(key wire.ShareKey, s *state, q *wire.ReadShareState) (*
 	}, nil
 }
 
-// write() changes a state at the request of the partition's leader.
+// write changes a state at the request of the partition's leader.
 func (t *stateTurn) write(key wire.ShareKey, s *state, q *wire.WriteShareState) error {
 	switch {
 	case s == nil:
@@ -338,7 +338,7 @@ func errOldLeader(s *state, epoch wire.LeaderEpoch) error {
 	return wire.Errorf(wire.FencedLeaderEpoch, "the partition has a leader of epoch %d, not %d", s.leader, epoch)
 }
 
-// update() changes a state, and emits the change or the whole state.
+// update changes a state, and emits the change or the whole state.
 func (t *stateTurn) update(key wire.ShareKey, s, change *state) {
 	s.merge(change)
 	if s.updates <= t.config.UpdatesPerSnapshot {
@@ -369,7 +369,7 @@ func (t *stateTurn) emit(kind int16, key wire.ShareKey, s *state) {
 	t.logged++
 }
 
-// checkpoint() continues a checkpoint, or begins one if the log has become too long. An idle coordinator writes none.
+// checkpoint continues a checkpoint, or begins one if the log has become too long. An idle coordinator writes none.
 func (t *stateTurn) checkpoint() {
 	if len(t.effects.Records) == 0 {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type topics is a metadata image in which all topics exist, except those in the field "gone".
+// topics is a metadata image in which all topics exist, except those in the field "gone".
 type topics struct {
 	wire.View
 
@@ -23,7 +23,7 @@ func (v topics) Partition(id wire.TopicID, p int32) (wire.Partition, bool) {
 
 func (v topics) TopicByID(id wire.TopicID) (wire.Topic, bool) { return wire.Topic{}, !v.gone[id] }
 
-// The type store is a coordinator with its log.
+// store is a coordinator with its log.
 type store struct {
 	*testing.T
 	*Coordinator
@@ -55,13 +55,13 @@ func (s *store) ask(q wire.ShareStateRequest) *wire.ShareState {
 	return s.perform(s.Handle(q, s.view, began))
 }
 
-// want() checks the error code of a request.
+// want checks the error code of a request.
 func (s *store) want(what string, q wire.ShareStateRequest, code wire.ErrorCode) {
 	s.Helper()
 	check(s.T, what, wire.Code(s.ask(q).Err), code)
 }
 
-// replayed() returns the states that a new coordinator reads from the log.
+// replayed returns the states that a new coordinator reads from the log.
 func (s *store) replayed() map[wire.ShareKey]*state {
 	s.Helper()
 	c := NewCoordinator()

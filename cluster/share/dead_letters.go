@@ -30,7 +30,7 @@ const (
 	maxCopied = 1000
 )
 
-// The type copies has the progress of copying dead letters. Only one Effects.Dead is under way at a time.
+// copies has the progress of copying dead letters. Only one Effects.Dead is under way at a time.
 type copies struct {
 	current  []DeadLetters // the last Effects.Dead, until Buried is called
 	wanted   bool          // some dead letters may wait for a copy
@@ -38,7 +38,7 @@ type copies struct {
 	retry    int64         // when the next attempt may begin after a failure, in milliseconds since 1970
 }
 
-// bury() archives records that the group could not process. If the group has a dead letter topic, the records are first
+// bury archives records that the group could not process. If the group has a dead letter topic, the records are first
 // copied to it. The copy waits until the share coordinator has stored that the records are dead. Otherwise the next
 // leader could deliver them again.
 func (w *Window) bury(s span, rejected bool) {

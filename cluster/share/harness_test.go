@@ -11,9 +11,9 @@ import (
 
 var began = time.UnixMilli(1_800_000_000_000)
 
-// The type bench is a Window (the records of a partition that a share group is processing) with a log and a share
+// bench is a Window (the records of a partition that a share group is processing) with a log and a share
 // coordinator. The coordinator commits each write of the window at once. But if bench.manual is true, the coordinator waits
-// until the test calls commit().
+// until the test calls commit.
 type bench struct {
 	*testing.T
 	*Window
@@ -70,7 +70,7 @@ func (b *bench) commit(err error) {
 	b.Written(err, b.now)
 }
 
-// fetch() returns the records that a member acquires. For example, "0-9:2" means the records 0 to 9 in their second
+// fetch returns the records that a member acquires. For example, "0-9:2" means the records 0 to 9 in their second
 // delivery.
 func (b *bench) fetch(m wire.MemberID, records int, change ...func(*Fetch)) string {
 	b.Helper()
@@ -110,7 +110,7 @@ func (b *bench) acquired(c Call) string {
 	return s[min(len(s), 1):]
 }
 
-// acknowledge() returns the error code of an acknowledgement.
+// acknowledge returns the error code of an acknowledgement.
 func (b *bench) acknowledge(m wire.MemberID, first, last wire.Offset, types ...wire.AcknowledgeType) wire.ErrorCode {
 	b.call++
 	b.Acknowledge(b.call, m, []wire.AcknowledgedRecords{{First: first, Last: last, Types: types}}, b.now)
@@ -118,7 +118,7 @@ func (b *bench) acknowledge(m wire.MemberID, first, last wire.Offset, types ...w
 	return wire.Code(b.answers[b.call].Err)
 }
 
-// done() acknowledges records of the member "a".
+// done acknowledges records of the member "a".
 func (b *bench) done(first, last wire.Offset, t wire.AcknowledgeType) {
 	b.Helper()
 	check(b.T, "acknowledgement", b.acknowledge("a", first, last, t), wire.None)
@@ -137,7 +137,7 @@ func check[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-// verify() checks that the spans of a window are sorted and complete, and that its counts are right.
+// verify checks that the spans of a window are sorted and complete, and that its counts are right.
 func (w *Window) verify() error {
 	var spans []span
 	w.ranges.each(0, never, func(s span) { spans = append(spans, s) })

@@ -88,7 +88,7 @@ func TestLargeWindowUsesLessThanTwoMiB(t *testing.T) {
 	runtime.KeepAlive(b)
 }
 
-// alternating() returns a window in which every second record is acquired. Such a window needs the most memory for this
+// alternating returns a window in which every second record is acquired. Such a window needs the most memory for this
 // number of acquired records.
 func alternating(acquired int) *Window {
 	c := DefaultConfig()

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type status is what a Window knows about a record. A Window has the records of one partition that a share group is
+// status is what a Window knows about a record. A Window has the records of one partition that a share group is
 // processing. Adjacent records with the same status share one span.
 type status struct {
 	// until is a time in milliseconds since 1970. Its meaning depends on the state of the record:
@@ -24,7 +24,7 @@ type status struct {
 	rejected   bool // a member has rejected the record, which must be copied to the dead letter topic
 }
 
-// The type span is a range of records with the same status.
+// span is a range of records with the same status.
 type span struct {
 	first, end wire.Offset // end is exclusive
 	status
@@ -32,12 +32,12 @@ type span struct {
 
 func (s span) records() int { return int(s.end - s.first) }
 
-// again() reports whether the records are being redelivered: they are available or acquired again after an earlier delivery.
+// again reports whether the records are being redelivered: they are available or acquired again after an earlier delivery.
 func (s status) again() bool {
 	return s.state == wire.ShareAvailable && s.deliveries > 0 || s.state == wire.ShareAcquired && s.deliveries > 1
 }
 
-// within() returns the part of the span from first to end.
+// within returns the part of the span from first to end.
 func (s span) within(first, end wire.Offset) span {
 	s.first, s.end = max(s.first, first), min(s.end, end)
 	return s
@@ -46,7 +46,7 @@ func (s span) within(first, end wire.Offset) span {
 // The time "never" is later than all others.
 const never = math.MaxInt64
 
-// The type ranges has the spans of a window, sorted, without overlaps. They are the nodes of a treap: a search tree that stays
+// ranges has the spans of a window, sorted, without overlaps. They are the nodes of a treap: a search tree that stays
 // balanced because each node has a random rank. Each node knows the earliest times in its subtree. So the next available record and
 // the next expired lock are found in O(log n), and a change of a range costs O(log n) for each span that it touches.
 type ranges struct {
@@ -69,7 +69,7 @@ func newRanges() ranges {
 	return ranges{nodes: []node{{ready: never, locked: never}}, seed: 1}
 }
 
-// spans() returns the number of spans.
+// spans returns the number of spans.
 func (r *ranges) spans() int { return len(r.nodes) - 1 - len(r.free) }
 
 func (r *ranges) add(s span) int32 {
@@ -89,7 +89,7 @@ func (r *ranges) add(s span) int32 {
 	return i
 }
 
-// update() computes the earliest times of a node from those of its children.
+// update computes the earliest times of a node from those of its children.
 func (r *ranges) update(i int32) {
 	n := &r.nodes[i]
 	left, right := &r.nodes[n.left], &r.nodes[n.right]
@@ -102,7 +102,7 @@ func (r *ranges) update(i int32) {
 	}
 }
 
-// split() divides a subtree at an offset. A span that contains the offset is divided, too.
+// split divides a subtree at an offset. A span that contains the offset is divided, too.
 func (r *ranges) split(i int32, at wire.Offset) (before, after int32) {
 	if i == 0 {
 		return 0, 0
@@ -126,7 +126,7 @@ func (r *ranges) split(i int32, at wire.Offset) (before, after int32) {
 	return i, r.join(rest, n.right)
 }
 
-// join() combines two subtrees. All offsets of the first are lower than those of the second.
+// join combines two subtrees. All offsets of the first are lower than those of the second.
 func (r *ranges) join(a, b int32) int32 {
 	switch {
 	case a == 0:
@@ -146,7 +146,7 @@ func (r *ranges) join(a, b int32) int32 {
 	}
 }
 
-// set() gives all records of a span the same status. It calls removed() for each span, or part of a span, that it replaces.
+// set gives all records of a span the same status. It calls removed for each span, or part of a span, that it replaces.
 func (r *ranges) set(s span, removed func(span)) {
 	before, rest := r.split(r.root, s.first)
 	replaced, after := r.split(rest, s.end)
@@ -203,7 +203,7 @@ func (r *ranges) last(i int32) span {
 	return r.nodes[i].span
 }
 
-// each() calls do() for the spans, or parts of spans, between two offsets, in order. While each() runs, do() must not
+// each calls do for the spans, or parts of spans, between two offsets, in order. While each runs, do must not
 // change the ranges.
 func (r *ranges) each(first, end wire.Offset, do func(span)) { r.visit(r.root, first, end, do) }
 
@@ -223,15 +223,15 @@ func (r *ranges) visit(i int32, first, end wire.Offset, do func(span)) {
 	}
 }
 
-// available() returns the first span, or part of a span, at or after an offset that a member can acquire now.
+// available returns the first span, or part of a span, at or after an offset that a member can acquire now.
 func (r *ranges) available(from wire.Offset, now int64) (span, bool) {
 	return r.search(r.root, wire.ShareAvailable, from, now)
 }
 
-// expired() returns the first span whose lock has expired.
+// expired returns the first span whose lock has expired.
 func (r *ranges) expired(now int64) (span, bool) { return r.search(r.root, wire.ShareAcquired, 0, now) }
 
-// search() returns the first span, or part of a span, at or after the offset in the parameter "from". The span must be in
+// search returns the first span, or part of a span, at or after the offset in the parameter "from". The span must be in
 // the given state, and its time (status.until) must have come.
 func (r *ranges) search(i int32, state wire.DeliveryState, from wire.Offset, now int64) (span, bool) {
 	n := &r.nodes[i]

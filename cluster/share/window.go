@@ -25,7 +25,7 @@ type Window struct {
 	epoch  int32 // state epoch
 	config Config
 
-	// The field "start" is the first offset that the group has not processed yet. The field "end" is the first offset that is new to the
+	// start is the first offset that the group has not processed yet. The field "end" is the first offset that is new to the
 	// window. The field "ranges" has the status of each offset between these two.
 	start, end wire.Offset
 	ranges     ranges
@@ -166,7 +166,7 @@ func (w *Window) complete() int {
 	return w.counts[wire.ShareAcknowledged] + w.counts[wire.ShareArchived]
 }
 
-// set() stores a span: its records get the status of the span.
+// set stores a span: its records get the status of the span.
 func (w *Window) set(s span) {
 	w.counts[s.state] += s.records()
 	if s.again() {
@@ -188,7 +188,7 @@ func (w *Window) discount(s span) {
 	}
 }
 
-// extend() grows the window: the parameter "end" is its new end. The records at the new offsets are available.
+// extend grows the window: the parameter "end" is its new end. The records at the new offsets are available.
 func (w *Window) extend(end wire.Offset) {
 	if end > w.end {
 		w.set(span{first: w.end, end: end})
@@ -196,7 +196,7 @@ func (w *Window) extend(end wire.Offset) {
 	}
 }
 
-// advance() moves the start offset past the processed records that follow it.
+// advance moves the start offset past the processed records that follow it.
 func (w *Window) advance() {
 	for w.start < w.end {
 		s := w.ranges.first(w.ranges.root)
@@ -209,14 +209,14 @@ func (w *Window) advance() {
 	}
 }
 
-// collect() returns the spans between two offsets. The result is valid until the next call.
+// collect returns the spans between two offsets. The result is valid until the next call.
 func (w *Window) collect(first, end wire.Offset) []span {
 	w.found = w.found[:0]
 	w.ranges.each(first, end, func(s span) { w.found = append(w.found, s) })
 	return w.found
 }
 
-// The type members gives a number to each member that has acquired records. A span stores this number, because it is
+// members gives a number to each member that has acquired records. A span stores this number, because it is
 // smaller than the member's id.
 type members struct {
 	index map[wire.MemberID]int32
@@ -224,7 +224,7 @@ type members struct {
 	free  []int32
 }
 
-// The type holder is a member that has acquired records.
+// holder is a member that has acquired records.
 type holder struct {
 	id    wire.MemberID
 	locks int // number of records that it has acquired

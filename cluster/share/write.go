@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type changes is the content of one write of a Window to the share coordinator. A Window has the records of one
+// changes is the content of one write of a Window to the share coordinator. A Window has the records of one
 // partition that a share group is processing. The type also has the answers and the dead letters that wait until this write
 // is committed.
 type changes struct {
@@ -17,7 +17,7 @@ type changes struct {
 	dead    []changed // records that must be copied to the dead letter topic
 }
 
-// The type changed is a range of records whose state must be written. The window reads the state only when it sends the
+// changed is a range of records whose state must be written. The window reads the state only when it sends the
 // write.
 type changed struct{ first, end wire.Offset }
 
@@ -26,7 +26,7 @@ func (c *changes) empty() bool { return len(c.ranges) == 0 && !c.moved }
 // retryPause is the time between two attempts to write.
 const retryPause = 100 * time.Millisecond
 
-// mark() puts a range into the next write.
+// mark puts a range into the next write.
 func (w *Window) mark(s span) {
 	if last := len(w.next.ranges) - 1; last >= 0 && w.next.ranges[last].end == s.first {
 		w.next.ranges[last].end = s.end
@@ -35,7 +35,7 @@ func (w *Window) mark(s span) {
 	w.next.ranges = append(w.next.ranges, changed{s.first, s.end})
 }
 
-// answer() sends an answer once all present changes are committed.
+// answer sends an answer once all present changes are committed.
 func (w *Window) answer(a Answer, now time.Time) {
 	switch {
 	case w.mutant == AnswersBeforeWrite:
@@ -49,7 +49,7 @@ func (w *Window) answer(a Answer, now time.Time) {
 	}
 }
 
-// deliver() sends an answer. The lock duration of each record in the answer starts now.
+// deliver sends an answer. The lock duration of each record in the answer starts now.
 func (w *Window) deliver(a Answer, now time.Time) {
 	acquired := a.Acquired
 	a.Acquired = make([]wire.AcquiredRecords, 0, len(acquired))
@@ -95,7 +95,7 @@ func (w *Window) Written(err error, now time.Time) {
 	}
 }
 
-// close() answers all waiting calls with an error. Later calls get the same error.
+// close answers all waiting calls with an error. Later calls get the same error.
 func (w *Window) close(done *changes, err error) {
 	w.failure = err
 	w.effects.Closed = err
@@ -150,7 +150,7 @@ func (w *Window) Effects(now time.Time) Effects {
 	return e
 }
 
-// deadline() returns the next time at which a lock expires, a record becomes available, or a write or a copy must be
+// deadline returns the next time at which a lock expires, a record becomes available, or a write or a copy must be
 // repeated.
 func (w *Window) deadline(now int64) time.Time {
 	root := &w.ranges.nodes[w.ranges.root]
@@ -177,7 +177,7 @@ func (w *Window) write() *wire.WriteShareState {
 	}
 }
 
-// batches() returns the states of all records in the ranges.
+// batches returns the states of all records in the ranges.
 func (w *Window) batches(ranges []changed) []wire.ShareStateBatch {
 	slices.SortFunc(ranges, func(a, b changed) int { return int(a.first - b.first) })
 	var batches []wire.ShareStateBatch

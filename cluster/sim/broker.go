@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type process is one incarnation of a broker.
+// process is one incarnation of a broker.
 type process struct {
 	play.Process
 	machine       *machine
@@ -32,7 +32,7 @@ type process struct {
 	inquiries  map[uint64]*inquiry // by id
 }
 
-// register() sends the broker's registration to the controller. It repeats this until the process has an image with the
+// register sends the broker's registration to the controller. It repeats this until the process has an image with the
 // registration.
 func (p *process) register() {
 	if p.image != nil {
@@ -43,8 +43,8 @@ func (p *process) register() {
 	m.w.At(m.w.Between(200*time.Millisecond, 600*time.Millisecond), &p.Process, p.register)
 }
 
-// command() sends a command to the controller, and calls reply() with the controller's answer. If the command or the answer
-// is lost, it never calls reply().
+// command sends a command to the controller, and calls reply with the controller's answer. If the command or the answer
+// is lost, it never calls reply.
 func (p *process) command(c metadata.Command, reply func(any)) {
 	w := p.machine.w
 	if p.machine.cutOff {
@@ -137,7 +137,7 @@ func (p *process) replaceReplicas() {
 	}
 }
 
-// follow() applies an image, unless the process already has this image or a newer one. The process may have missed earlier
+// follow applies an image, unless the process already has this image or a newer one. The process may have missed earlier
 // images.
 func (p *process) follow(img *metadata.Image) {
 	m := p.machine
@@ -153,7 +153,7 @@ func (p *process) follow(img *metadata.Image) {
 	}
 }
 
-// apply() applies the image to one partition. A replica changes its role only in a higher leader epoch.
+// apply applies the image to one partition. A replica changes its role only in a higher leader epoch.
 func (p *process) apply(partition int) {
 	state, _ := p.image.Partition(p.machine.w.topic, int32(partition))
 	r := p.replicas[partition]
@@ -186,7 +186,7 @@ func (p *process) apply(partition int) {
 	}
 }
 
-// remove() stops a replica that is no longer assigned to this broker, and deletes its log.
+// remove stops a replica that is no longer assigned to this broker, and deletes its log.
 func (p *process) remove(r *replicaActor) {
 	r.note("is removed")
 	r.stop()
@@ -194,7 +194,7 @@ func (p *process) remove(r *replicaActor) {
 	p.machine.disks[r.partition] = &disk{}
 }
 
-// spawn() starts a replica actor.
+// spawn starts a replica actor.
 func (p *process) spawn(partition int) *replicaActor {
 	p.runs++
 	d := p.machine.disks[partition]
@@ -227,7 +227,7 @@ func (p *process) restartActor(partition int) {
 	r.follow(old.leaderID, old.epoch, old.confirmed)
 }
 
-// leadership() returns the state of a partition in the image, as input for replica.Leader.
+// leadership returns the state of a partition in the image, as input for replica.Leader.
 func (p *process) leadership(partition int, state *wire.Partition) replica.Leadership {
 	w := p.machine.w
 	l := replica.Leadership{
@@ -271,7 +271,7 @@ func (p *process) linkDown(to wire.BrokerID) {
 	}
 }
 
-// receive() handles a message from another broker. If the message is a *wire.Append, batches has its records.
+// receive handles a message from another broker. If the message is a *wire.Append, batches has its records.
 func (p *process) receive(m any, batches []batch) {
 	var partition int32
 	switch m := m.(type) {

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type producer is a client that sends one batch at a time to a partition, and repeats it until a broker acknowledges
+// producer is a client that sends one batch at a time to a partition, and repeats it until a broker acknowledges
 // it. Most producers are idempotent and use acks=all. The others use acks=1. So leaders also append records that may be lost in an election.
 type producer struct {
 	w         *World
@@ -20,7 +20,7 @@ type producer struct {
 	acknowledgedInCalm int // number of batches acknowledged since the faults ended
 }
 
-// The type request is a produce request with one batch.
+// request is a produce request with one batch.
 type request struct {
 	of       *producer
 	b        batch
@@ -52,7 +52,7 @@ func (p *producer) scheduleNext() {
 	})
 }
 
-// send() sends a request to the leader, and repeats it until an answer arrives. Sometimes it chooses another broker.
+// send sends a request to the leader, and repeats it until an answer arrives. Sometimes it chooses another broker.
 func (p *producer) send(q *request) {
 	w := p.w
 	q.attempts++
@@ -79,7 +79,7 @@ func (p *producer) send(q *request) {
 	})
 }
 
-// answered() handles a broker's answer. If the batch is not acknowledged, the producer sends it again. Some answers are
+// answered handles a broker's answer. If the batch is not acknowledged, the producer sends it again. Some answers are
 // lost.
 func (q *request) answered(by wire.BrokerID, acknowledged bool) {
 	p := q.of
@@ -107,7 +107,7 @@ func (q *request) answered(by wire.BrokerID, acknowledged bool) {
 	})
 }
 
-// produce() handles a produce request on a broker.
+// produce handles a produce request on a broker.
 func (p *process) produce(q *request) {
 	r := p.replicas[q.of.partition]
 	if r == nil || r.leader == nil || r.log.truncating || !r.serves() || r.leader.Admit(q.of.acks) != nil {

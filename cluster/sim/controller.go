@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type controller carries out commands with the rules of package metadata. It commits each decision a little later. A
+// controller carries out commands with the rules of package metadata. It commits each decision a little later. A
 // failover loses some of the uncommitted decisions, and the replies to all of them. The new controller starts a new session for
 // every broker. The simulation has no Raft quorum.
 type controller struct {
@@ -92,7 +92,7 @@ func (c *controller) createTopic(p Profile) wire.TopicID {
 	return created[0].ID
 }
 
-// decide() carries out a command. It calls reply() once this decision and all earlier ones are committed. While no
+// decide carries out a command. It calls reply once this decision and all earlier ones are committed. While no
 // controller runs, it drops the command.
 func (c *controller) decide(cmd metadata.Command, reply func(any)) {
 	if !c.up {
@@ -114,7 +114,7 @@ func (c *controller) decide(cmd metadata.Command, reply func(any)) {
 	c.write(d.Records, answer)
 }
 
-// write() writes an entry of the metadata log, and commits it after a random time.
+// write writes an entry of the metadata log, and commits it after a random time.
 func (c *controller) write(records []metadata.Record, reply func()) {
 	next, _, err := c.speculative.Apply(c.speculative.Index()+1, records)
 	if err != nil {
@@ -134,7 +134,7 @@ func (c *controller) write(records []metadata.Record, reply func()) {
 	})
 }
 
-// commit() commits the oldest decision and publishes it to the brokers.
+// commit commits the oldest decision and publishes it to the brokers.
 func (c *controller) commit() {
 	d := c.uncommitted[0]
 	c.uncommitted = c.uncommitted[1:]
@@ -153,7 +153,7 @@ func (c *controller) commit() {
 	d.reply()
 }
 
-// publish() sends the newest image to a process, unless a fault prevents that.
+// publish sends the newest image to a process, unless a fault prevents that.
 func (c *controller) publish(p *process) {
 	if p == nil || p.machine.cutOff || p.imagesDelayed > c.w.Now() {
 		return
@@ -162,7 +162,7 @@ func (c *controller) publish(p *process) {
 	c.w.At(c.w.Between(200*time.Microsecond, 20*time.Millisecond), &p.Process, func() { p.follow(img) })
 }
 
-// heartbeat() returns the reply to a heartbeat, or nil while no controller runs.
+// heartbeat returns the reply to a heartbeat, or nil while no controller runs.
 func (c *controller) heartbeat(h *wire.Heartbeat) *wire.HeartbeatReply {
 	if !c.up {
 		return nil
@@ -225,7 +225,7 @@ func (c *controller) takeOver() {
 	c.w.note(nil, "another controller takes over")
 }
 
-// partition() returns the committed state of a partition.
+// partition returns the committed state of a partition.
 func (c *controller) partition(number int) wire.Partition {
 	state, _ := c.committed().Partition(c.w.topic, int32(number))
 	return state

@@ -11,7 +11,7 @@ import (
 // is in neither the ISR nor the ELR, it truncates its log at the damaged record, and copies the missing records from the leader.
 // truth.go checks that every replica that can be elected still has all committed records.
 
-// damage() makes a committed record on a disk unreadable, if another in-sync replica is intact.
+// damage makes a committed record on a disk unreadable, if another in-sync replica is intact.
 func (w *World) damage(m *machine) {
 	i := w.Random.IntN(w.profile.Partitions)
 	d, state := m.disks[i], w.controller.partition(i)
@@ -37,7 +37,7 @@ func (d *disk) committedEnd(m *machine, partition int) wire.Offset {
 	return min(d.checkpoint, d.cache.end)
 }
 
-// condition() returns whether the log is whole, damaged, or being refilled after damage.
+// condition returns whether the log is whole, damaged, or being refilled after damage.
 func (d *disk) condition() metadata.ReplicaCondition {
 	if d.damaged && d.cache.start <= d.damagedAt && d.damagedAt < d.cache.end {
 		return metadata.ReplicaDamaged
@@ -49,7 +49,7 @@ func (d *disk) condition() metadata.ReplicaCondition {
 	return metadata.ReplicaWhole
 }
 
-// refilling() reports whether any replica is damaged, or has not returned to the ISR since it was damaged.
+// refilling reports whether any replica is damaged, or has not returned to the ISR since it was damaged.
 func (w *World) refilling() bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool {
 		return slices.ContainsFunc(m.disks, func(d *disk) bool { return d.condition() != metadata.ReplicaWhole })
@@ -75,7 +75,7 @@ func (p *process) reportConditions() {
 	}
 }
 
-// refill() truncates the log of a damaged replica at the damaged record and restarts the replica. Another replica must lead, and
+// refill truncates the log of a damaged replica at the damaged record and restarts the replica. Another replica must lead, and
 // the damaged one must be in neither the ISR nor the ELR. refill also waits for a new leader epoch. In the present epoch, the
 // damaged replica may have acknowledged records that the truncation removes. Because of these acknowledgements, the leader could
 // add the replica to the ISR although it lacks the records.

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type batch is a record batch. Two batches are equal if they have the same contents, offsets and leader epoch.
+// batch is a record batch. Two batches are equal if they have the same contents, offsets and leader epoch.
 type batch struct {
 	base     wire.Offset      // offset of the first record
 	count    int32            // number of records
@@ -16,10 +16,10 @@ type batch struct {
 	sequence wire.Sequence
 }
 
-// next() returns the offset after the batch.
+// next returns the offset after the batch.
 func (b batch) next() wire.Offset { return b.base + wire.Offset(b.count) }
 
-// The type content is what a log holds at one moment. Its batches are never overwritten, so a copy of the struct stays valid.
+// content is what a log holds at one moment. Its batches are never overwritten, so a copy of the struct stays valid.
 type content struct {
 	start, end wire.Offset
 	batches    []batch
@@ -52,7 +52,7 @@ func (c *content) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 	return wire.EpochEnd{LeaderEpoch: c.batches[i-1].epoch, EndOffset: c.batches[i].base}
 }
 
-// index() returns the index of the batch that contains an offset, or of the first batch after that offset.
+// index returns the index of the batch that contains an offset, or of the first batch after that offset.
 func (c *content) index(offset wire.Offset) int { return indexOf(c.batches, offset) }
 
 func indexOf(batches []batch, offset wire.Offset) int {
@@ -70,7 +70,7 @@ func (c *content) append(b batch) {
 	c.end = b.next()
 }
 
-// truncate() removes the batch that contains an offset, and all later batches.
+// truncate removes the batch that contains an offset, and all later batches.
 func (c *content) truncate(to wire.Offset) {
 	i := c.index(to)
 	if i < len(c.batches) {
@@ -81,7 +81,7 @@ func (c *content) truncate(to wire.Offset) {
 	c.verified = min(c.verified, c.end)
 }
 
-// reset() removes all batches, and lets the empty log start at the given offset.
+// reset removes all batches, and lets the empty log start at the given offset.
 func (c *content) reset(to wire.Offset) {
 	*c = content{start: to, end: to, verified: to}
 }
@@ -91,7 +91,7 @@ func (c *content) advanceStart(to wire.Offset) {
 	c.batches = c.batches[c.index(c.start):]
 }
 
-// The type disk has the log of one partition on one machine.
+// disk has the log of one partition on one machine.
 type disk struct {
 	cache      content     // content that the process reads; the newest records may be only in the page cache
 	durable    content     // content that survives a loss of power
@@ -118,7 +118,7 @@ func (d *disk) losePower(w *World) {
 	d.cache = kept
 }
 
-// The type log is an open log. It notifies the replica actor when a sync or truncation is complete. A new sync begins only after
+// log is an open log. It notifies the replica actor when a sync or truncation is complete. A new sync begins only after
 // the present sync or truncation, but a truncation can begin during a sync.
 type log struct {
 	*disk
@@ -164,7 +164,7 @@ func (r *replicaActor) requestSync() {
 	})
 }
 
-// requestTruncation truncates or resets the log, and then calls done().
+// requestTruncation truncates or resets the log, and then calls done.
 func (r *replicaActor) requestTruncation(to wire.Offset, reset bool, done func()) {
 	l, w := r.log, r.w
 	l.truncating = true

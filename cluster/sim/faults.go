@@ -16,7 +16,7 @@ const calmProducing = 12 * time.Second
 
 func (w *World) producersStopped() bool { return w.Now() > w.profile.healing()+calmProducing }
 
-// fault() injects one of the faults that the profile enables.
+// fault injects one of the faults that the profile enables.
 func (w *World) fault() {
 	p := &w.profile
 	on := func(enabled bool, fault func(*machine)) func() {
@@ -54,7 +54,7 @@ func (w *World) scheduleRestart(m *machine) {
 	w.At(after, nil, func() { m.start(false) })
 }
 
-// hint() tells the controller that a broker may have died. In a real cluster, another broker sends this hint when the link between the two breaks.
+// hint tells the controller that a broker may have died. In a real cluster, another broker sends this hint when the link between the two breaks.
 func (w *World) hint(m *machine, after time.Duration) {
 	h := &wire.Hint{Broker: m.id, Incarnation: m.incarnation, Refused: w.Chance(70), Failed: w.Chance(50)}
 	w.At(after, nil, func() { w.controller.live.Hint(h) })
@@ -109,7 +109,7 @@ func (w *World) mayLoseData(m *machine) bool {
 	return true
 }
 
-// recovered() reports whether an incomplete machine is in sync in all its partitions again. If so, it marks the machine as
+// recovered reports whether an incomplete machine is in sync in all its partitions again. If so, it marks the machine as
 // complete.
 func (m *machine) recovered() bool {
 	if m.lostData || m.process == nil {
@@ -147,7 +147,7 @@ func (w *World) pause(m *machine) {
 	}
 }
 
-// partition() breaks a machine's links to some or all other machines for a while.
+// partition breaks a machine's links to some or all other machines for a while.
 func (w *World) partition(m *machine) {
 	w.stats.Partitions++
 	all, d := w.Chance(30), w.Between(100*time.Millisecond, 8*time.Second)
@@ -160,7 +160,7 @@ func (w *World) partition(m *machine) {
 	}
 }
 
-// block() breaks a link for some time.
+// block breaks a link for some time.
 func (l *link) block(d time.Duration) {
 	l.blocked = true
 	l.disconnect()
@@ -180,7 +180,7 @@ func (w *World) noController(*machine) {
 	w.controller.failOver(w.Between(4*time.Second, 12*time.Second))
 }
 
-// isolate() disconnects one or two machines from the controller and from the other machines. Clients still reach them.
+// isolate disconnects one or two machines from the controller and from the other machines. Clients still reach them.
 func (w *World) isolate(m *machine) {
 	w.stats.Partitions++
 	isolated := []*machine{m}
@@ -223,7 +223,7 @@ func (w *World) restartActor(m *machine) {
 	}
 }
 
-// shutdown() starts a controlled shutdown. The process stops once other brokers lead its partitions, or after five seconds.
+// shutdown starts a controlled shutdown. The process stops once other brokers lead its partitions, or after five seconds.
 func (w *World) shutdown(m *machine) {
 	p := m.process
 	if p == nil {
@@ -249,7 +249,7 @@ func (w *World) changeMinISR(*machine) {
 	}}}, func(any) {})
 }
 
-// reassign() gives a partition random replicas in a random order, or cancels its present reassignment.
+// reassign gives a partition random replicas in a random order, or cancels its present reassignment.
 func (w *World) reassign(*machine) {
 	to := wire.Reassignment{Topic: "orders", Partition: int32(w.Random.IntN(w.profile.Partitions))}
 	for _, i := range w.Random.Perm(len(w.machines))[:1+w.Random.IntN(w.profile.Replicas)] {
@@ -277,7 +277,7 @@ func (w *World) deleteRecords(*machine) {
 	r.deleteRecords(start + wire.Offset(w.Random.Int64N(int64(r.leader.HighWatermark()-start)+1)))
 }
 
-// heal() ends all faults and starts the brokers that do not run.
+// heal ends all faults and starts the brokers that do not run.
 func (w *World) heal() {
 	w.endFaults()
 	for _, m := range w.machines {

@@ -26,14 +26,14 @@ type inquiryReply struct {
 	leader wire.LeaderHint // newest leader that the successor knows
 }
 
-// The type inquiry is the set of requests that a leader sends to all its successors at the same time.
+// inquiry is the set of requests that a leader sends to all its successors at the same time.
 type inquiry struct {
 	rules   replica.Inquiry
 	of      *replicaActor // leader that asks
 	askedAt time.Time     // when the leader asked, by its own clock
 }
 
-// inquire() runs every replica.InquiryInterval. If the broker has no lease, each leader on the broker sends an inquiry to its successors.
+// inquire runs every replica.InquiryInterval. If the broker has no lease, each leader on the broker sends an inquiry to its successors.
 func (p *process) inquire() {
 	m := p.machine
 	m.w.At(replica.InquiryInterval, &p.Process, p.inquire)
@@ -87,7 +87,7 @@ func (p *process) onInquiryReply(a *inquiryReply) {
 	}
 }
 
-// successors() returns the replicas that a leader asks: those that could be elected instead. Some mutants (deliberate bugs)
+// successors returns the replicas that a leader asks: those that could be elected instead. Some mutants (deliberate bugs)
 // omit some of these replicas.
 func (r *replicaActor) successors() []replica.Member {
 	successors := r.leader.Successors()
@@ -106,7 +106,7 @@ func (r *replicaActor) successors() []replica.Member {
 	}
 }
 
-// serves() reports whether a leader answers clients now.
+// serves reports whether a leader answers clients now.
 func (r *replicaActor) serves() bool {
 	now := r.machine().clock()
 	lease := &r.process.lease

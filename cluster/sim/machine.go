@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type machine is a computer that runs at most one broker process at a time. The next process has the same disks, address
+// machine is a computer that runs at most one broker process at a time. The next process has the same disks, address
 // and clock.
 type machine struct {
 	w     *World
@@ -53,12 +53,12 @@ func (m *machine) replaceDisks() {
 	}
 }
 
-// clock() returns the time of the machine's own clock.
+// clock returns the time of the machine's own clock.
 func (m *machine) clock() time.Time {
 	return play.Epoch.Add(time.Duration(m.id)*time.Hour + time.Duration(float64(m.w.Now())*m.clockRate))
 }
 
-// start() starts a broker process. The process first registers with the controller, and does nothing else until its metadata
+// start starts a broker process. The process first registers with the controller, and does nothing else until its metadata
 // image contains the registration. If the parameter "creating" is true, the cluster is being created, and the broker is
 // registered already.
 func (m *machine) start(creating bool) {
@@ -102,7 +102,7 @@ func (m *machine) start(creating bool) {
 	p.inquire()
 }
 
-// stop() ends the process as kill -9 does: the page cache keeps unsynced records.
+// stop ends the process as kill -9 does: the page cache keeps unsynced records.
 func (m *machine) stop(event string) {
 	p := m.process
 	if p == nil {

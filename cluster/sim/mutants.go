@@ -161,7 +161,7 @@ func dyingTogether(p *Profile) {
 	p.Replicas, p.MinISR, p.Outage = 2, 1, true
 }
 
-// isolating() disconnects leaders from the controller and the other brokers, so that other leaders are elected.
+// isolating disconnects leaders from the controller and the other brokers, so that other leaders are elected.
 func isolating(p *Profile) {
 	*p = withoutFaults(p)
 	p.FaultEvery, p.Isolate, p.Kill = time.Second, true, true

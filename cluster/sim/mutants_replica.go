@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type mutation is the state that a mutant keeps during one leader epoch. A mutant is a deliberate bug (mutants.go).
+// mutation is the state that a mutant keeps during one leader epoch. A mutant is a deliberate bug (mutants.go).
 type mutation struct {
 	shift   wire.PartitionEpoch                // partition epoch that replica.Leader received, minus the one in the metadata image
 	last    replica.Leadership                 // newest state in the metadata image
@@ -167,7 +167,7 @@ func (r *replicaActor) mutateLeaderMessage(m wire.PeerMessage) wire.PeerMessage 
 	return m
 }
 
-// readdress() changes a message so that the follower accepts it. For the mutant ObeyLowerEpoch, the message gets the
+// readdress changes a message so that the follower accepts it. For the mutant ObeyLowerEpoch, the message gets the
 // follower's leader epoch. For IgnoreRun, it gets the present run of the follower's actor.
 func (r *replicaActor) readdress(m wire.PeerMessage) wire.PeerMessage {
 	if r.follower == nil {

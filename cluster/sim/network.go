@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type link joins two machines, with one connection at a time. Probe, Truncate and Append form one class of messages,
+// link joins two machines, with one connection at a time. Probe, Truncate and Append form one class of messages,
 // and all other messages form another. Messages in the same direction and class arrive in the order in which they were
 // sent. If the connection breaks, the messages that have not arrived are lost.
 //
@@ -24,7 +24,7 @@ type link struct {
 	last       [2][2]time.Duration // when the newest message arrives, by direction and class
 }
 
-// side() returns the index of a machine in l.ends.
+// side returns the index of a machine in l.ends.
 func (l *link) side(m *machine) int {
 	if l.ends[0] == m {
 		return 0
@@ -32,7 +32,7 @@ func (l *link) side(m *machine) int {
 	return 1
 }
 
-// disconnect() breaks the connection, if there is one. Each process learns of that after a random time.
+// disconnect breaks the connection, if there is one. Each process learns of that after a random time.
 func (l *link) disconnect() {
 	if !l.up {
 		return
@@ -50,7 +50,7 @@ func (l *link) disconnect() {
 	l.dial()
 }
 
-// dial() connects the two machines after a random time. If that is not possible, dial() tries again.
+// dial connects the two machines after a random time. If that is not possible, dial tries again.
 func (l *link) dial() {
 	l.w.At(l.w.Between(10*time.Millisecond, 250*time.Millisecond), nil, func() {
 		if l.up {
@@ -73,7 +73,7 @@ func (l *link) dial() {
 	})
 }
 
-// send() sends a message to another broker. m is a wire.PeerMessage, an *inquiryRequest or an *inquiryReply. send() returns false
+// send sends a message to another broker. m is a wire.PeerMessage, an *inquiryRequest or an *inquiryReply. send returns false
 // if there is no connection.
 func (p *process) send(to wire.BrokerID, m any, batches []batch) bool {
 	l, w := p.machine.links[to], p.machine.w
@@ -150,7 +150,7 @@ func (l *link) deliver(to *process, side int, m any, batches []batch) {
 	})
 }
 
-// describe() returns the text of a message in the trace. In it, "2/7" means incarnation 2 of the follower's broker, and run 7 of
+// describe returns the text of a message in the trace. In it, "2/7" means incarnation 2 of the follower's broker, and run 7 of
 // the follower's actor.
 func describe(m any, batches []batch) string {
 	switch m := m.(type) {

@@ -12,7 +12,7 @@ import (
 // other brokers restart, another controller takes over, and the session of the missing broker expires.
 const outageTime = 12 * time.Second
 
-// outage() kills all brokers and the controller at the same time, and restarts all brokers but one. That broker stays down for
+// outage kills all brokers and the controller at the same time, and restarts all brokers but one. That broker stays down for
 // outageTime. No other faults follow. A partition must get a leader if one of the restarted brokers has all committed records.
 func (w *World) outage() {
 	w.stats.Outages++

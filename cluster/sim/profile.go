@@ -32,7 +32,7 @@ type Profile struct {
 	Outage bool // after the faults, all brokers are killed at the same time, and one of them stays down for a while
 }
 
-// healing() returns the time at which all faults end.
+// healing returns the time at which all faults end.
 func (p *Profile) healing() time.Duration {
 	if p.Outage {
 		return p.Faults + outageTime

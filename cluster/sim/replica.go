@@ -29,7 +29,7 @@ type replicaActor struct {
 
 	imageChanged bool          // a new metadata image has arrived during a truncation, and must be applied after it
 	nextTick     time.Duration // zero if no tick is scheduled
-	announcing   bool          // a call of announce() is scheduled
+	announcing   bool          // a call of announce is scheduled
 
 	producers *replica.Producers
 	parked    replica.Parked[*request]
@@ -44,7 +44,7 @@ func (r *replicaActor) note(format string, args ...any) {
 	}
 }
 
-// running() reports whether the actor still runs. Late events of a stopped actor must be dropped.
+// running reports whether the actor still runs. Late events of a stopped actor must be dropped.
 func (r *replicaActor) running() bool {
 	return !r.process.Dead && r.process.replicas[r.partition] == r
 }
@@ -54,7 +54,7 @@ func (r *replicaActor) stop() {
 	r.leader, r.follower = nil, nil
 }
 
-// lead() starts to lead in a new epoch.
+// lead starts to lead in a new epoch.
 func (r *replicaActor) lead(leadership replica.Leadership) {
 	r.note("leads in epoch %d, ISR %v", leadership.LeaderEpoch, leadership.ISR)
 	r.epoch, r.leaderID, r.ledBefore = leadership.LeaderEpoch, r.machine().id, false
@@ -84,7 +84,7 @@ func (r *replicaActor) lead(leadership replica.Leadership) {
 	r.perform(effects)
 }
 
-// follow() starts to follow a leader in a new epoch. The leader is wire.NoBroker if there is none.
+// follow starts to follow a leader in a new epoch. The leader is wire.NoBroker if there is none.
 func (r *replicaActor) follow(leader wire.BrokerID, epoch wire.LeaderEpoch, confirmed bool) {
 	if leader == wire.NoBroker {
 		r.note("follows no leader in epoch %d", epoch)
@@ -122,7 +122,7 @@ func (r *replicaActor) followerLog() replica.FollowerLog {
 	}
 }
 
-// changed() passes a newer state of the partition to the leader.
+// changed passes a newer state of the partition to the leader.
 func (r *replicaActor) changed(leadership replica.Leadership) {
 	r.perform(r.leader.Changed(r.mutateLeadership(leadership), r.machine().clock()))
 }

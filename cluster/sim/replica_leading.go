@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// perform() carries out the effects that a method of replica.Leader has returned.
+// perform carries out the effects that a method of replica.Leader has returned.
 func (r *replicaActor) perform(effects replica.Effects) {
 	if effects.Sync {
 		r.requestSync()
@@ -54,7 +54,7 @@ func (r *replicaActor) scheduleTick() {
 	})
 }
 
-// stream() sends each follower the next records of the log, until the follower has them all or its window is full.
+// stream sends each follower the next records of the log, until the follower has them all or its window is full.
 func (r *replicaActor) stream() {
 	for _, other := range r.w.machines {
 		for r.sendAppend(other.id) {
@@ -94,7 +94,7 @@ func (r *replicaActor) sendAppend(to wire.BrokerID) bool {
 	return true
 }
 
-// announce() sends empty Appends to the followers that have all records, but not the newest high watermark or log start
+// announce sends empty Appends to the followers that have all records, but not the newest high watermark or log start
 // offset.
 func (r *replicaActor) announce() {
 	r.announcing = false
@@ -113,7 +113,7 @@ func (r *replicaActor) announce() {
 	}
 }
 
-// propose() sends a proposal to the controller. Some proposals are delayed, so that the partition can change before they
+// propose sends a proposal to the controller. Some proposals are delayed, so that the partition can change before they
 // arrive.
 func (r *replicaActor) propose(p *replica.Proposal) {
 	r.note("proposes ISR %+v in partition epoch %d", p.ISR, p.PartitionEpoch)

@@ -130,7 +130,7 @@ func (w *World) runCommand(t *testing.T, words []string, out *bytes.Buffer) {
 	}
 }
 
-// show() prints the committed state of the partition, and the log of each broker.
+// show prints the committed state of the partition, and the log of each broker.
 func (w *World) show(out *bytes.Buffer) {
 	state := w.controller.partition(0)
 	fmt.Fprintf(out, "\t%s\n", describePartition(0, &state))

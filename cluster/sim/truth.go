@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type truth has all records that were ever committed in one partition. Only the checks read it; the simulated brokers do not.
+// truth has all records that were ever committed in one partition. Only the checks read it; the simulated brokers do not.
 type truth struct {
 	w         *World
 	number    int // of the partition
@@ -48,7 +48,7 @@ func newTruth(w *World) *truth {
 	return t
 }
 
-// end() returns the offset after the last committed batch.
+// end returns the offset after the last committed batch.
 func (t *truth) end() wire.Offset {
 	if len(t.committed) == 0 {
 		return 0
@@ -66,7 +66,7 @@ func (t *truth) addLeader(r *replicaActor) {
 	t.elections = append(t.elections, election{r.epoch, r.machine(), t.w.Now()})
 }
 
-// commit() adds the batches below a leader's high watermark to the committed ones.
+// commit adds the batches below a leader's high watermark to the committed ones.
 func (t *truth) commit(r *replicaActor) {
 	c := &r.log.cache
 	if t.lossy {
@@ -91,7 +91,7 @@ func (t *truth) commit(r *replicaActor) {
 	}
 }
 
-// acknowledged() checks that a batch is committed at the offset in its acknowledgement.
+// acknowledged checks that a batch is committed at the offset in its acknowledgement.
 func (t *truth) acknowledged(id batchID, at wire.Offset) {
 	t.w.stats.Acknowledged++
 	if t.lossy {
@@ -161,7 +161,7 @@ func (t *truth) updateCandidates(img *metadata.Image) {
 	}
 }
 
-// matches() reports whether a log has exactly the committed batches from its start up to an offset.
+// matches reports whether a log has exactly the committed batches from its start up to an offset.
 func (t *truth) matches(c *content, upTo wire.Offset) bool {
 	from := max(c.verified, c.start)
 	if from >= upTo {

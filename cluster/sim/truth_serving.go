@@ -19,7 +19,7 @@ const maxStale = 3200 * time.Millisecond
 // maxImageDelay is how long a broker may lack the newest metadata image after it has received a new lease.
 const maxImageDelay = 50 * time.Millisecond
 
-// The type election is the beginning of a leader epoch.
+// election is the beginning of a leader epoch.
 type election struct {
 	epoch  wire.LeaderEpoch
 	leader *machine
@@ -104,7 +104,7 @@ func (t *truth) reachableLeader() *replicaActor {
 	return r
 }
 
-// running() reports whether a process runs and has no events that a pause has delayed.
+// running reports whether a process runs and has no events that a pause has delayed.
 func (m *machine) running() bool { return m.process != nil && m.process.eventsDelayed <= m.w.Now() }
 
 // hasEpoch reports whether a partition has the given leader epoch in the metadata image of the process.

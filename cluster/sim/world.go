@@ -76,7 +76,7 @@ func Run(seed uint64, focus, mutant Mutant, trace io.Writer) Result {
 // nameWidth is the width of the column with broker names in a trace.
 const nameWidth = 9
 
-// note() writes an event to the trace. m is the machine that the event concerns, or nil.
+// note writes an event to the trace. m is the machine that the event concerns, or nil.
 func (w *World) note(m *machine, format string, args ...any) {
 	if !w.Traced() {
 		return
@@ -88,7 +88,7 @@ func (w *World) note(m *machine, format string, args ...any) {
 	w.Note(name, format, args...)
 }
 
-// create() builds the cluster with its brokers registered and unfenced, one topic, and the producers.
+// create builds the cluster with its brokers registered and unfenced, one topic, and the producers.
 func (w *World) create() {
 	w.controller = &controller{w: w, up: true, live: metadata.NewLiveness(play.Epoch)}
 	w.controller.create()

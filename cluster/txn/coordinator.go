@@ -105,7 +105,7 @@ func (c *Coordinator) Loaded(view wire.View, now time.Time) Effects {
 	return c.end(t)
 }
 
-// The type request is a request of a client. If it has to wait, the rules handle it again later.
+// request is a request of a client. If it has to wait, the rules handle it again later.
 type request struct {
 	body  wire.TransactionRequest
 	call  Call
@@ -147,7 +147,7 @@ func (c *Coordinator) Committed(n uint64, view wire.View, now time.Time) Effects
 	return c.end(t)
 }
 
-// find() returns the state of a transactional id, or nil if the id is unknown or waits for its first producer id.
+// find returns the state of a transactional id, or nil if the id is unknown or waits for its first producer id.
 func (c *Coordinator) find(id wire.TransactionalID) *transaction {
 	if x := c.ids[id]; x != nil && x.state != unknown {
 		return x
@@ -155,7 +155,7 @@ func (c *Coordinator) find(id wire.TransactionalID) *transaction {
 	return nil
 }
 
-// enter() changes the state of an id.
+// enter changes the state of an id.
 func (c *Coordinator) enter(x *transaction, s state) {
 	if x.state != unknown {
 		c.counts[x.state]--
@@ -171,14 +171,14 @@ func (c *Coordinator) enter(x *transaction, s state) {
 	}
 }
 
-// log() emits a record with the state of an id.
+// log emits a record with the state of an id.
 func (c *Coordinator) log(t *turn, x *transaction) {
 	x.updated = t.now.UnixMilli()
 	t.Records = append(t.Records, Record{Key: encodeKey(x.id), Value: x.encode()})
 	x.emitted = c.emitted + 1
 }
 
-// answer() replies to a request. x is the transaction that the reply depends on, or nil.
+// answer replies to a request. x is the transaction that the reply depends on, or nil.
 func (c *Coordinator) answer(t *turn, r *request, x *transaction, reply wire.TransactionReply) {
 	if r.call == 0 {
 		return
@@ -195,12 +195,12 @@ func (c *Coordinator) answer(t *turn, r *request, x *transaction, reply wire.Tra
 	t.Answers = append(t.Answers, Answer{Call: r.call, Reply: reply, Held: held})
 }
 
-// refuse() replies with an error.
+// refuse replies with an error.
 func (c *Coordinator) refuse(t *turn, r *request, x *transaction, err error) {
 	c.answer(t, r, x, failed(r.body, err))
 }
 
-// failed() returns the reply to a request that failed.
+// failed returns the reply to a request that failed.
 func failed(q wire.TransactionRequest, err error) wire.TransactionReply {
 	switch q := q.(type) {
 	case *wire.AddPartitions:
@@ -213,7 +213,7 @@ func failed(q wire.TransactionRequest, err error) wire.TransactionReply {
 	return &wire.TransactionProducer{Err: err, Next: wire.ProducerIdentity{Producer: wire.NoProducer, Epoch: -1}}
 }
 
-// end() completes the effects of an event.
+// end completes the effects of an event.
 func (c *Coordinator) end(t *turn) Effects {
 	c.sendMarkers(t)
 	if len(t.Records) > 0 {
@@ -225,11 +225,11 @@ func (c *Coordinator) end(t *turn) Effects {
 	return t.Effects
 }
 
-// The type alarms is a heap of transactions, ordered by the time when Tick must check them.
+// alarms is a heap of transactions, ordered by the time when Tick must check them.
 type alarms []*transaction
 
-// watch() makes sure that Tick checks an id once an action is due. If the due time has become later, watch does not
-// change the heap: Tick checks the id too early, finds nothing to do, and calls watch() again.
+// watch makes sure that Tick checks an id once an action is due. If the due time has become later, watch does not
+// change the heap: Tick checks the id too early, finds nothing to do, and calls watch again.
 func (c *Coordinator) watch(x *transaction) {
 	due := c.due(x)
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// describe() answers a request with the state of a transactional id.
+// describe answers a request with the state of a transactional id.
 func (c *Coordinator) describe(t *turn, r *request, q *wire.DescribeTransaction) {
 	x := c.find(q.ID)
 	if x == nil {
@@ -30,7 +30,7 @@ func (c *Coordinator) startOf(x *transaction) time.Time {
 	return time.UnixMilli(x.started)
 }
 
-// List returns the ids that a request selects, sorted by id. matches() reports whether an id
+// List returns the ids that a request selects, sorted by id. matches reports whether an id
 // matches the pattern of the request.
 func (c *Coordinator) List(q *wire.ListTransactions, matches func(string) bool, now time.Time) []wire.ListedTransaction {
 	var list []wire.ListedTransaction

@@ -57,7 +57,7 @@ type Ended struct {
 	Took   time.Duration // from the decision to the last marker
 }
 
-// The type turn is the handling of one event: its input, and the effects collected so far.
+// turn is the handling of one event: its input, and the effects collected so far.
 type turn struct {
 	view wire.View
 	now  time.Time

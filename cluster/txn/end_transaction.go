@@ -99,7 +99,7 @@ func (c *Coordinator) decideFor(t *turn, r *request, x *transaction, q *wire.End
 	}
 }
 
-// decide() emits the decision to commit or abort. In TransactionV2, and whenever the coordinator itself aborts, the
+// decide emits the decision to commit or abort. In TransactionV2, and whenever the coordinator itself aborts, the
 // decision fences the present epoch. The result is false if the producer has used the last epoch of its producer id, and
 // the coordinator must wait for a new producer id.
 func (c *Coordinator) decide(t *turn, x *transaction, commit bool, version wire.TransactionVersion) bool {
@@ -132,8 +132,8 @@ func (c *Coordinator) decide(t *turn, x *transaction, commit bool, version wire.
 	return true
 }
 
-// complete() emits the record that completes a transaction. The caller has made sure that all markers are written.
-// Afterwards, the caller must call resume() to handle the requests that wait for the end of the transaction.
+// complete emits the record that completes a transaction. The caller has made sure that all markers are written.
+// Afterwards, the caller must call resume to handle the requests that wait for the end of the transaction.
 func (c *Coordinator) complete(t *turn, x *transaction) {
 	t.Ended = append(t.Ended, Ended{Commit: x.state.committed(), Took: t.now.Sub(time.UnixMilli(x.updated))})
 	if x.state.committed() {

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type cluster is a wire.View with the leaders of some partitions.
+// cluster is a wire.View with the leaders of some partitions.
 type cluster struct {
 	wire.View
 	topics  map[string]wire.Topic
@@ -45,7 +45,7 @@ func (c *cluster) Partition(id wire.TopicID, partition int32) (wire.Partition, b
 	return wire.Partition{}, false
 }
 
-// The type harness drives a Coordinator as the actor does. It has the clock, the log, and the partitions. After each
+// harness drives a Coordinator as the actor does. It has the clock, the log, and the partitions. After each
 // event, it checks that the state equals the replayed log.
 type harness struct {
 	t       *testing.T
@@ -58,7 +58,7 @@ type harness struct {
 	log     []Record
 
 	uncommitted []Effects // effects whose records are not committed; empty unless harness.holds is true
-	holds       bool      // records are committed only when the test calls commit()
+	holds       bool      // records are committed only when the test calls commit
 	committed   uint64
 	sends       []Send // messages without an outcome; empty unless harness.silent is true
 	silent      bool   // partitions do not answer
@@ -78,7 +78,7 @@ func newHarness(t *testing.T) *harness {
 	return h
 }
 
-// load() replaces the coordinator by the next one, which replays the log.
+// load replaces the coordinator by the next one, which replays the log.
 func (h *harness) load() {
 	h.t.Helper()
 	h.epoch++
@@ -92,7 +92,7 @@ func (h *harness) load() {
 	h.apply(h.c.Loaded(h.view, h.now))
 }
 
-// compacted() returns a log with only the last record of each key.
+// compacted returns a log with only the last record of each key.
 func compacted(log []Record) []Record {
 	last := map[string]int{}
 	for i, r := range log {
@@ -105,7 +105,7 @@ func compacted(log []Record) []Record {
 	return kept
 }
 
-// apply() carries out effects, as the actor does.
+// apply carries out effects, as the actor does.
 func (h *harness) apply(e Effects) {
 	h.t.Helper()
 	h.deadline = e.Deadline
@@ -142,7 +142,7 @@ func (h *harness) answer(a Answer) {
 	h.answers[a.Call] = a.Reply
 }
 
-// commit() commits all records.
+// commit commits all records.
 func (h *harness) commit() {
 	h.t.Helper()
 	before := h.committed
@@ -162,7 +162,7 @@ func (h *harness) commit() {
 	}
 }
 
-// write() answers all of the coordinator's pending requests to write markers. Every partition reports the given outcome.
+// write answers all of the coordinator's pending requests to write markers. Every partition reports the given outcome.
 func (h *harness) write(outcome error) {
 	h.t.Helper()
 	sends := h.sends
@@ -206,7 +206,7 @@ func (h *harness) checkReplay(latest []Record) {
 	}
 }
 
-// ask() sends a request, and returns the number of the call.
+// ask sends a request, and returns the number of the call.
 func (h *harness) ask(q wire.TransactionRequest) Call {
 	h.t.Helper()
 	h.calls++
@@ -215,7 +215,7 @@ func (h *harness) ask(q wire.TransactionRequest) Call {
 	return call
 }
 
-// pass() lets time pass, with all ticks in between.
+// pass lets time pass, with all ticks in between.
 func (h *harness) pass(d time.Duration) {
 	h.t.Helper()
 	end := h.now.Add(d)
@@ -231,7 +231,7 @@ func (h *harness) pass(d time.Duration) {
 	h.now = end
 }
 
-// The type producer is a client with a transactional id.
+// producer is a client with a transactional id.
 type producer struct {
 	h        *harness
 	id       wire.TransactionalID
@@ -297,7 +297,7 @@ func (p *producer) mustEnd(commit bool) {
 	p.identity = p.h.producerOf(p.askEnd(commit))
 }
 
-// expect() checks the error in the answer to a call. errWaits means that there must be no answer yet.
+// expect checks the error in the answer to a call. errWaits means that there must be no answer yet.
 func (h *harness) expect(call Call, want error) {
 	h.t.Helper()
 	if got := h.outcome(call); got != resultOf(want) {

@@ -150,7 +150,7 @@ func TestRequestsFailIfNoProducerIDIsAllocated(t *testing.T) {
 	h.producer("tx", wire.TransactionV2)
 }
 
-// exhausted() returns a producer with the highest epoch.
+// exhausted returns a producer with the highest epoch.
 func exhausted(h *harness) *producer {
 	h.t.Helper()
 	p := h.producer("tx", wire.TransactionV2)

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type marking is the progress of the markers of a decided transaction. It is not persisted: the next coordinator
+// marking is the progress of the markers of a decided transaction. It is not persisted: the next coordinator
 // sends all markers again. If a partition has the marker already, the second copy changes nothing for consumers.
 type marking struct {
 	missing  int                       // number of partitions that are not known to have the marker
@@ -16,7 +16,7 @@ type marking struct {
 	failures int                       // number of times that the marker had to be repeated
 }
 
-// The type sent is a message with markers that has no outcome yet.
+// sent is a message with markers that has no outcome yet.
 type sent struct {
 	to         wire.BrokerID
 	markers    []wire.TransactionMarker
@@ -73,7 +73,7 @@ func (c *Coordinator) sendMarkers(t *turn) {
 	}
 }
 
-// add() adds the marker of a transaction for one partition. If the last marker in the message is of the same transaction,
+// add adds the marker of a transaction for one partition. If the last marker in the message is of the same transaction,
 // add only appends the partition to that marker.
 func (m *sent) add(x *transaction, p wire.TopicNamePartition, epoch wire.LeaderEpoch) {
 	m.partitions++

@@ -34,15 +34,15 @@ const (
 	versionTag
 )
 
-// The type value is the persisted state of a transactional id.
+// value is the persisted state of a transactional id.
 type value struct {
-	// The field "identity" has the producer id and the epoch that the producer must use.
+	// identity has the producer id and the epoch that the producer must use.
 	// In the states PrepareCommit and PrepareAbort, the markers have this identity.
 	identity wire.ProducerIdentity
-	// The field "previous" is the producer id of the producer's previous identity. With that identity, the producer may repeat its
+	// previous is the producer id of the producer's previous identity. With that identity, the producer may repeat its
 	// last request. The field is NoProducer if the producer had no other identity, for example because it has just started.
 	previous wire.ProducerID
-	// The field "next" is the producer id after this transaction, or NoProducer if the producer keeps its id.
+	// next is the producer id after this transaction, or NoProducer if the producer keeps its id.
 	next       wire.ProducerID
 	timeout    int32 // milliseconds
 	state      state

@@ -27,7 +27,7 @@ func (c *Coordinator) Tick(view wire.View, now time.Time) Effects {
 	return c.end(t)
 }
 
-// act() performs the action that is due in the present state of an id.
+// act performs the action that is due in the present state of an id.
 func (c *Coordinator) act(t *turn, x *transaction) {
 	switch {
 	case x.state == ongoing:
@@ -49,7 +49,7 @@ func (c *Coordinator) act(t *turn, x *transaction) {
 	}
 }
 
-// due() returns the time of the next action for an id; zero for never.
+// due returns the time of the next action for an id; zero for never.
 func (c *Coordinator) due(x *transaction) time.Time {
 	var due time.Time
 	switch {
@@ -94,7 +94,7 @@ func (c *Coordinator) abortAt(x *transaction) time.Time {
 	return at
 }
 
-// remove() removes an id from memory.
+// remove removes an id from memory.
 func (c *Coordinator) remove(x *transaction) {
 	c.enter(x, unknown)
 	delete(c.ids, x.id)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type transaction is the state of one transactional id: its present transaction, or its last one.
+// transaction is the state of one transactional id: its present transaction, or its last one.
 type transaction struct {
 	id wire.TransactionalID
 	value
@@ -34,7 +34,7 @@ func newTransaction(id wire.TransactionalID) *transaction {
 	}}
 }
 
-// The type state is the state of a transaction, with Kafka's numbers.
+// state is the state of a transaction, with Kafka's numbers.
 type state int8
 
 const (
@@ -55,20 +55,20 @@ var stateNames = [...]wire.TransactionState{
 func (s state) valid() bool                 { return s >= 0 && int(s) < len(stateNames) }
 func (s state) name() wire.TransactionState { return stateNames[s] }
 
-// prepared() returns whether the transaction is decided, and some partitions may lack the marker.
+// prepared returns whether the transaction is decided, and some partitions may lack the marker.
 func (s state) prepared() bool { return s == prepareCommit || s == prepareAbort }
 
-// complete() returns whether the transaction has ended, and the producer has not begun another one.
+// complete returns whether the transaction has ended, and the producer has not begun another one.
 func (s state) complete() bool { return s == completeCommit || s == completeAbort }
 
-// committed() returns whether the decision is to commit.
+// committed returns whether the decision is to commit.
 func (s state) committed() bool { return s == prepareCommit || s == completeCommit }
 
 // lastEpoch is the highest epoch that a producer gets. The epoch after lastEpoch is only for the marker that ends the
 // last transaction of the producer id.
 const lastEpoch wire.ProducerEpoch = math.MaxInt16 - 1
 
-// following() returns the identity for the producer's next transaction.
+// following returns the identity for the producer's next transaction.
 func (x *transaction) following() wire.ProducerIdentity {
 	if x.next != wire.NoProducer {
 		return wire.ProducerIdentity{Producer: x.next, Epoch: 0}
@@ -76,7 +76,7 @@ func (x *transaction) following() wire.ProducerIdentity {
 	return x.identity
 }
 
-// before() returns the previous identity of the present producer. If a request names this identity, the producer has not received
+// before returns the previous identity of the present producer. If a request names this identity, the producer has not received
 // the answer to its last request, and repeats the request.
 func (x *transaction) before() (identity wire.ProducerIdentity, exists bool) {
 	switch x.previous {
@@ -88,7 +88,7 @@ func (x *transaction) before() (identity wire.ProducerIdentity, exists bool) {
 	return wire.ProducerIdentity{Producer: x.previous, Epoch: lastEpoch}, true
 }
 
-// has() returns whether a partition is in the transaction.
+// has returns whether a partition is in the transaction.
 func (x *transaction) has(p wire.TopicNamePartition) bool {
 	_, found := slices.BinarySearchFunc(x.partitions, p, comparePartitions)
 	return found

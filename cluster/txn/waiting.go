@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// park() lets a request wait until the present transaction has ended, or until a producer id is allocated. Then the
+// park lets a request wait until the present transaction has ended, or until a producer id is allocated. Then the
 // coordinator handles the request again. If the wait takes too long, the client gets a retriable error.
 func (c *Coordinator) park(t *turn, r *request, x *transaction, limit time.Duration) {
 	if r.until.IsZero() {
@@ -21,7 +21,7 @@ func (c *Coordinator) park(t *turn, r *request, x *transaction, limit time.Durat
 	c.watch(x)
 }
 
-// resume() handles the waiting requests of a transactional id again.
+// resume handles the waiting requests of a transactional id again.
 func (c *Coordinator) resume(t *turn, x *transaction) {
 	waiting := x.waiting
 	x.waiting = nil

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// expect() fails the test unless there is exactly one finding, with the given texts in its fields Problem and Mend. If the
+// expect fails the test unless there is exactly one finding, with the given texts in its fields Problem and Mend. If the
 // text for Problem is "", there must be no finding.
 func expect(t *testing.T, findings []Finding, problem, mend string, advice bool) {
 	t.Helper()

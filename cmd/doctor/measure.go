@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 )
 
-// The constant syncs is the number of writes with which measureSync measures the speed of a disk.
+// syncs is the number of writes with which measureSync measures the speed of a disk.
 const syncs = 9
 
 // ReadMachine collects the facts about this machine. The parameters "files" and "memory" are this process's limits for open

@@ -33,7 +33,7 @@ type Broker struct {
 	joined   bool       // whether the broker may already belong to a cluster
 }
 
-// The type phase is the start or the stop of a broker, which takes some time. A starting broker waits until enough
+// phase is the start or the stop of a broker, which takes some time. A starting broker waits until enough
 // brokers run for the cluster to have a controller.
 type phase struct {
 	cancel context.CancelFunc
@@ -78,7 +78,7 @@ func (b *Broker) Addr() string { return b.clients.address }
 // String returns a name for messages, such as "broker 2".
 func (b *Broker) String() string { return "broker " + strconv.Itoa(b.id) }
 
-// launch() starts the broker in the background. The caller has locked b.mu.
+// launch starts the broker in the background. The caller has locked b.mu.
 func (b *Broker) launch(ctx context.Context) *phase {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	s := &phase{cancel: cancel, done: make(chan struct{})}
@@ -169,7 +169,7 @@ func (b *Broker) Kill() {
 	}
 }
 
-// kill() ends the broker. It returns false if the broker was down already.
+// kill ends the broker. It returns false if the broker was down already.
 func (b *Broker) kill() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -187,8 +187,8 @@ func (b *Broker) kill() bool {
 	return true
 }
 
-// settle() waits until a start or a stop of the broker has ended. If the parameter "abort" is true, settle() aborts the
-// start or stop. The caller has locked b.mu, and settle() unlocks it during the wait.
+// settle waits until a start or a stop of the broker has ended. If the parameter "abort" is true, settle aborts the
+// start or stop. The caller has locked b.mu, and settle unlocks it during the wait.
 func (b *Broker) settle(abort bool) {
 	for b.starting != nil || b.stopping != nil {
 		p := cmp.Or(b.starting, b.stopping)
@@ -199,7 +199,7 @@ func (b *Broker) settle(abort bool) {
 	}
 }
 
-// await() waits until a phase has ended. The caller has locked b.mu, and await() unlocks it during the wait.
+// await waits until a phase has ended. The caller has locked b.mu, and await unlocks it during the wait.
 func (b *Broker) await(p *phase) {
 	b.mu.Unlock()
 	<-p.done
@@ -225,7 +225,7 @@ func (b *Broker) Stop() {
 	}
 }
 
-// stop() ends the running broker like SIGTERM. The caller has locked b.mu, and stop() unlocks it.
+// stop ends the running broker like SIGTERM. The caller has locked b.mu, and stop unlocks it.
 func (b *Broker) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	n, s := b.node, &phase{cancel: cancel, done: make(chan struct{})}
@@ -298,8 +298,8 @@ func (b *Broker) Reconnect() {
 	})
 }
 
-// change() calls apply() with the network of the running broker. apply() begins or ends a fault, and returns "". If the
-// broker is in the wrong state for this, apply() returns the reason, and change() reports a misuse of the given method.
+// change calls apply with the network of the running broker. apply begins or ends a fault, and returns "". If the
+// broker is in the wrong state for this, apply returns the reason, and change reports a misuse of the given method.
 func (b *Broker) change(method string, apply func(*network) string) {
 	b.cluster.t.Helper()
 	b.mu.Lock()
@@ -329,7 +329,7 @@ func (b *Broker) isUp() bool {
 	return (b.node != nil || b.starting != nil) && !b.net.Load().isDisturbed()
 }
 
-// serving() returns the running broker, or nil if the broker does not run, is paused or is cut off.
+// serving returns the running broker, or nil if the broker does not run, is paused or is cut off.
 func (b *Broker) serving() *node.Node {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// stops() reports whether the broker is stopping.
+// stops reports whether the broker is stopping.
 func (b *Broker) stops() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -38,7 +38,7 @@ const maxBrokers = 9
 
 const keyNodeID = "node.id"
 
-// The variable "owned" has the settings that users cannot change, because this package sets them. Each has a hint for the error message.
+// owned has the settings that users cannot change, because this package sets them. Each has a hint for the error message.
 var owned = map[string]string{
 	node.KeyData:             "set Config.Dir instead",
 	node.KeyListen:           "each broker listens at a free port, and Addrs returns the addresses",
@@ -49,7 +49,7 @@ var owned = map[string]string{
 	keyNodeID:                "the brokers have the ids 1, 2, 3, ...",
 }
 
-// The variable "defaults" has the settings whose defaults differ from those of the command "troupe broker".
+// defaults has the settings whose defaults differ from those of the command "troupe broker".
 var defaults = map[string]string{
 	node.KeyAdmin:                      node.AdminOff,
 	"group.initial.rebalance.delay.ms": "0", // a group in a test does not wait three seconds for more members
@@ -165,7 +165,7 @@ func poll(ctx context.Context, holds func() bool) error {
 	return nil
 }
 
-// expendable() returns how many brokers may fail at the same time. Even if all of them are voters of the metadata log, a majority of
+// expendable returns how many brokers may fail at the same time. Even if all of them are voters of the metadata log, a majority of
 // the voters remains.
 func (c *Cluster) expendable() int {
 	switch n := len(c.brokers); {
@@ -281,7 +281,7 @@ func (c *Cluster) CreateTopic(name string, partitions int, configs ...string) {
 	c.fail("create topic %s: no broker is up", name)
 }
 
-// The constant patience is the time limit for changes of the cluster, such as a new topic. They usually take milliseconds, but the machine may be busy.
+// patience is the time limit for changes of the cluster, such as a new topic. They usually take milliseconds, but the machine may be busy.
 const patience = 30 * time.Second
 
 func (c *Cluster) knows(topic string) bool {
@@ -295,7 +295,7 @@ func (c *Cluster) knows(topic string) bool {
 	})
 }
 
-// await() waits until holds() returns true. The first argument describes this state of the cluster in the error message.
+// await waits until holds returns true. The first argument describes this state of the cluster in the error message.
 func (c *Cluster) await(what string, holds func() bool) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.life, patience)
@@ -333,7 +333,7 @@ func (c *Cluster) Leader(topic string, partition int) *Broker {
 // newTopicDelay is how long Leader waits for a topic that no broker knows. A client may have just created this topic.
 const newTopicDelay = time.Second
 
-// partition() returns a partition according to the broker with the newest metadata, and the number of partitions of the
+// partition returns a partition according to the broker with the newest metadata, and the number of partitions of the
 // topic. The number is 0 if no broker knows the topic.
 func (c *Cluster) partition(topic string, partition int32) (newest wire.Partition, partitions int) {
 	newest.Leader = wire.NoBroker
@@ -377,7 +377,7 @@ func (c *Cluster) Close() error {
 	return err
 }
 
-// kill() ends all brokers without a controlled shutdown.
+// kill ends all brokers without a controlled shutdown.
 func (c *Cluster) kill() { c.close(func() {}) }
 
 func (c *Cluster) close(stop func()) {

@@ -20,10 +20,10 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The constant patience is the time limit for a result. It is long, because the machine may be busy.
+// patience is the time limit for a result. It is long, because the machine may be busy.
 const patience = 30 * time.Second
 
-// produce() writes a record with acks=all to the topic "orders".
+// produce writes a record with acks=all to the topic "orders".
 func produce(t *testing.T, c *embedded.Cluster, value string) {
 	t.Helper()
 	k, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.MetadataMinAge(50*time.Millisecond), kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation(),
@@ -39,7 +39,7 @@ func produce(t *testing.T, c *embedded.Cluster, value string) {
 	}
 }
 
-// expect() reads the topic "orders", and compares its values.
+// expect reads the topic "orders", and compares its values.
 func expect(t *testing.T, c *embedded.Cluster, want ...string) {
 	t.Helper()
 	k, err := client.New(c.Addrs()...)
@@ -75,7 +75,7 @@ func TestClientReadsRecordFromSingleBroker(t *testing.T) {
 	expect(t, c, "a")
 }
 
-// encrypted() returns settings with which the brokers encrypt the connections between them.
+// encrypted returns settings with which the brokers encrypt the connections between them.
 func encrypted(t *testing.T) map[string]string {
 	t.Helper()
 	authority, err := certs.NewAuthority("embedded", time.Now())
@@ -200,10 +200,10 @@ type fakeT struct {
 	helpers  map[string]bool // functions that have called Helper
 }
 
-// callers() returns the function that has called a method of fakeT, and the callers of this function.
+// callers returns the function that has called a method of fakeT, and the callers of this function.
 func callers() *runtime.Frames {
 	var pcs [50]uintptr
-	return runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])]) // 3 skips runtime.Callers, callers() and the method of fakeT
+	return runtime.CallersFrames(pcs[:runtime.Callers(3, pcs[:])]) // 3 skips runtime.Callers, callers and the method of fakeT
 }
 
 func (f *fakeT) Helper() {
@@ -227,7 +227,7 @@ func (f *fakeT) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// run() calls a test function and its cleanups, and returns the messages of the test.
+// run calls a test function and its cleanups, and returns the messages of the test.
 func run(test func(t embedded.TB)) string {
 	f := &fakeT{helpers: make(map[string]bool)}
 	done := make(chan struct{})

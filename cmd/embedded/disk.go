@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
-// The type disk keeps the data of a broker while the broker is down.
+// disk keeps the data of a broker while the broker is down.
 type disk interface {
 	// open returns the file system for the next start of the broker.
 	open() storage.FS
@@ -18,13 +18,13 @@ type disk interface {
 	kill()
 }
 
-// The type memory is a disk that keeps its files in memory.
+// memory is a disk that keeps its files in memory.
 type memory struct{ fs *crashfs.FS }
 
 func (m *memory) open() storage.FS { return m.fs }
 func (m *memory) kill()            { m.fs = m.fs.Kill() }
 
-// The type directory is a disk in a directory of the operating system.
+// directory is a disk in a directory of the operating system.
 type directory struct{ run *openFiles }
 
 func (d *directory) open() storage.FS {
@@ -57,7 +57,7 @@ func (o *openFiles) kill() {
 	}
 }
 
-// change() calls f(), unless the broker was killed. f() opens, locks, removes or renames files.
+// change calls f, unless the broker was killed. f opens, locks, removes or renames files.
 func (o *openFiles) change(name string, f func() error) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,7 +67,7 @@ func (o *openFiles) change(name string, f func() error) error {
 	return f()
 }
 
-// add() returns the handle of an open file or lock. The caller has locked o.mu.
+// add returns the handle of an open file or lock. The caller has locked o.mu.
 func (o *openFiles) add(c io.Closer) *handle {
 	h := &handle{fs: o, closer: c}
 	o.open[h] = struct{}{}
@@ -118,7 +118,7 @@ func (o *openFiles) MkdirAll(name string, perm fs.FileMode) error {
 	return o.change(name, func() error { return o.OSFS.MkdirAll(name, perm) })
 }
 
-// The type handle is an open file or a lock. close() first waits for the calls that use the file.
+// handle is an open file or a lock. close first waits for the calls that use the file.
 type handle struct {
 	fs     *openFiles
 	closer io.Closer
@@ -127,7 +127,7 @@ type handle struct {
 	closed bool
 }
 
-// use() calls f(), unless the file is closed. f() reads or writes the file.
+// use calls f, unless the file is closed. f reads or writes the file.
 func (h *handle) use(f func() error) error {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

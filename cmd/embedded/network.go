@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/peer"
 )
 
-// The type network has the connections of a broker from one start to the next. It simulates the faults of a network and of a suspended
+// network has the connections of a broker from one start to the next. It simulates the faults of a network and of a suspended
 // process.
 type network struct {
 	mu      sync.Mutex
@@ -26,7 +26,7 @@ func newNetwork() *network {
 	return n
 }
 
-// The type conn is a connection with a client or with another broker.
+// conn is a connection with a client or with another broker.
 type conn struct {
 	net.Conn
 	network *network
@@ -35,8 +35,8 @@ type conn struct {
 	closed  chan struct{}
 }
 
-// add() wraps a connection so that faults affect it. If the broker was killed, add() closes the connection at once. If the
-// broker is cut off, add() closes only connections with other brokers.
+// add wraps a connection so that faults affect it. If the broker was killed, add closes the connection at once. If the
+// broker is cut off, add closes only connections with other brokers.
 func (n *network) add(c net.Conn, isPeer bool) *conn {
 	added := &conn{Conn: c, network: n, peer: isPeer, closed: make(chan struct{})}
 	n.mu.Lock()
@@ -51,10 +51,10 @@ func (n *network) add(c net.Conn, isPeer bool) *conn {
 	return added
 }
 
-// client() implements node.Options.ClientConn.
+// client implements node.Options.ClientConn.
 func (n *network) client(c net.Conn) net.Conn { return n.add(c, false) }
 
-// wait() waits until the broker is not paused, or until the given channel is closed.
+// wait waits until the broker is not paused, or until the given channel is closed.
 func (n *network) wait(done <-chan struct{}) {
 	n.mu.Lock()
 	resumed := n.resumed
@@ -77,7 +77,7 @@ func (n *network) resume() {
 	close(n.resumed)
 }
 
-// cutOff breaks the connections with other brokers, and refuses new ones until reconnect() is called.
+// cutOff breaks the connections with other brokers, and refuses new ones until reconnect is called.
 func (n *network) cutOff() { n.end(func() { n.cut = true }, func(c *conn) bool { return c.peer }) }
 
 func (n *network) reconnect() {
@@ -86,10 +86,10 @@ func (n *network) reconnect() {
 	n.cut = false
 }
 
-// kill() breaks all connections. The broker can send nothing afterwards.
+// kill breaks all connections. The broker can send nothing afterwards.
 func (n *network) kill() { n.end(func() { n.dead = true }, func(*conn) bool { return true }) }
 
-// end() calls change(), which changes fields of the network. Then it closes the selected connections.
+// end calls change, which changes fields of the network. Then it closes the selected connections.
 func (n *network) end(change func(), selects func(*conn) bool) {
 	n.mu.Lock()
 	change()
@@ -125,7 +125,7 @@ func (n *network) isPaused() bool {
 // isDisturbed reports whether the broker is paused or cut off.
 func (n *network) isDisturbed() bool { return n.isPaused() || n.isCut() }
 
-// isolated() reports whether the broker can reach no other broker.
+// isolated reports whether the broker can reach no other broker.
 func (n *network) isolated() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,7 +156,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// The type dialer opens the connections of a broker to other brokers.
+// dialer opens the connections of a broker to other brokers.
 type dialer struct {
 	network *network
 	cluster *Cluster
@@ -175,7 +175,7 @@ func (d dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return d.network.add(c, true), nil
 }
 
-// The type listener accepts the connections of other brokers.
+// listener accepts the connections of other brokers.
 type listener struct {
 	net.Listener
 	network *network
@@ -190,7 +190,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return l.network.add(c, true), nil
 }
 
-// The type packets is the UDP socket through which a broker exchanges gossip with other brokers.
+// packets is the UDP socket through which a broker exchanges gossip with other brokers.
 type packets struct {
 	net.PacketConn
 	network *network

@@ -17,7 +17,7 @@ const (
 	lastPort  = 32_000
 )
 
-// The type port is a port number of the loopback interface. Its UDP socket stays open while the broker is down, so that
+// port is a port number of the loopback interface. Its UDP socket stays open while the broker is down, so that
 // reservePort in other processes does not take the number.
 type port struct {
 	address string
@@ -49,7 +49,7 @@ func reservePort(ctx context.Context) (*port, error) {
 	return nil, fmt.Errorf("no port from %d to %d is free: %w", firstPort, lastPort, last)
 }
 
-// listen() opens the port for TCP and UDP.
+// listen opens the port for TCP and UDP.
 func (p *port) listen(ctx context.Context) (net.Listener, net.PacketConn, error) {
 	tcp, err := new(net.ListenConfig).Listen(ctx, "tcp", p.address)
 	if err != nil {

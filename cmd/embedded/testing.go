@@ -48,13 +48,13 @@ func StartWith(t TB, cfg Config) *Cluster {
 	return c
 }
 
-// fail() reports misuse, or a failure of the cluster: it ends the test, or panics outside of tests.
+// fail reports misuse, or a failure of the cluster: it ends the test, or panics outside of tests.
 func (c *Cluster) fail(format string, args ...any) {
 	c.t.Helper()
 	c.t.Fatalf("embedded: "+format, args...)
 }
 
-// The type program replaces the TB of a cluster outside of tests. A Cluster calls only the three methods below.
+// program replaces the TB of a cluster outside of tests. A Cluster calls only the three methods below.
 type program struct{ TB }
 
 // Helper implements TB.
@@ -69,7 +69,7 @@ func (program) Fatalf(format string, args ...any) { panic(fmt.Errorf(format, arg
 // maxLogBytes limits the log that a failed test shows.
 const maxLogBytes = 32 << 10
 
-// The type tail keeps the last lines of a log.
+// tail keeps the last lines of a log.
 type tail struct {
 	mu     sync.Mutex
 	lines  [][]byte

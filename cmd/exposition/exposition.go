@@ -56,7 +56,7 @@ func Pages(cfg Config) map[string]http.Handler {
 	}
 }
 
-// The type scraper answers the requests of Prometheus.
+// scraper answers the requests of Prometheus.
 type scraper struct {
 	Config
 
@@ -67,7 +67,7 @@ type scraper struct {
 	longest  atomic.Int64 // length of the longest page so far
 }
 
-// The type data has the values of all metrics at the time of one scrape.
+// data has the values of all metrics at the time of one scrape.
 type data struct {
 	*wire.Figures
 
@@ -110,7 +110,7 @@ func (s *scraper) serve(write func(*page, *data)) http.Handler {
 	})
 }
 
-// collect() reads the values of all metrics. An error means that some metrics of the registry are missing.
+// collect reads the values of all metrics. An error means that some metrics of the registry are missing.
 func (s *scraper) collect(ctx context.Context) (*data, error) {
 	gathered, err := s.Registry.Gather()
 	d := &data{Figures: s.Figures(ctx), own: families{}, version: s.Version, memory: s.Memory, uptime: s.Now().Sub(s.started), disk: readDiskIO()}
@@ -127,7 +127,7 @@ func (s *scraper) collect(ctx context.Context) (*data, error) {
 	return d, err
 }
 
-// send() writes a page, compressed if the client accepts gzip. It ignores errors, because they only mean that the client has
+// send writes a page, compressed if the client accepts gzip. It ignores errors, because they only mean that the client has
 // disconnected.
 func send(w http.ResponseWriter, r *http.Request, text []byte) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")

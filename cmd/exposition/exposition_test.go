@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// sample() returns the figures of a controller that leads one partition. Another partition has no leader.
+// sample returns the figures of a controller that leads one partition. Another partition has no leader.
 func sample() *wire.Figures {
 	return &wire.Figures{
 		Broker: 1, Controller: true, Brokers: []wire.Broker{{ID: 1, Host: "host1", Port: 9092}, {ID: 2, Fenced: true}}, Replicas: 1, Offline: 1, UncleanElections: 3,
@@ -44,7 +44,7 @@ func sample() *wire.Figures {
 	}
 }
 
-// scrape() returns the metrics of all pages by their names.
+// scrape returns the metrics of all pages by their names.
 func scrape(t *testing.T, figures *wire.Figures) map[string]*dto.MetricFamily {
 	t.Helper()
 	registry := prometheus.NewRegistry()

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// kafka() writes Apache Kafka's metrics. They have the same names as in the JMX exporter with Strimzi's rules.
+// kafka writes Apache Kafka's metrics. They have the same names as in the JMX exporter with Strimzi's rules.
 // Troupe has no JVM, and its threads differ from those of Kafka. So each metric about the JVM or about threads has
 // the most similar value that a Go program offers. The help text of the metric names this value.
 func (p *page) kafka(d *data) {
@@ -76,7 +76,7 @@ func (p *page) kafka(d *data) {
 	p.jvm(d)
 }
 
-// raft() writes Kafka's metrics of the metadata log and its voters.
+// raft writes Kafka's metrics of the metadata log and its voters.
 func (p *page) raft(d *data) {
 	state := "observer"
 	if d.Controller {
@@ -92,7 +92,7 @@ func (p *page) raft(d *data) {
 	p.one("kafka_server_raftmetrics_high_watermark", "Index of the last committed entry of the metadata log.", float64(d.Quorum.Committed))
 }
 
-// jvm() writes the metrics of Kafka's JVM, with the values of the Go runtime.
+// jvm writes the metrics of Kafka's JVM, with the values of the Go runtime.
 func (p *page) jvm(d *data) {
 	const memory = "jvm_memory_used_bytes"
 	p.head(memory, gauge, "Memory of the Go runtime: the heap in use, and the rest.")

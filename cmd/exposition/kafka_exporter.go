@@ -62,7 +62,7 @@ func (p *page) kafkaExporter(d *data) {
 		})
 }
 
-// The type committed is the offset that a group has committed in a partition, with the labels of its series.
+// committed is the offset that a group has committed in a partition, with the labels of its series.
 type committed struct {
 	*wire.CommittedFigures
 
@@ -70,7 +70,7 @@ type committed struct {
 	ofLagExporter string // labels for a metric of kafka-lag-exporter, which has the label "group" instead of "consumergroup"
 }
 
-// partitions() writes a metric of the partitions that this broker leads. The controller also writes the partitions
+// partitions writes a metric of the partitions that this broker leads. The controller also writes the partitions
 // without a leader.
 func (p *page) partitions(d *data, name, help string, value func(*wire.PartitionFigures) float64) {
 	p.each(len(d.Partitions), name, gauge, help, func(i int) (string, float64, bool) { return d.ofLeader[i], value(&d.Partitions[i]), true })

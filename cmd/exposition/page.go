@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// The type page is a text in Prometheus' format, which requires that all series of a metric are together.
+// page is a text in Prometheus' format, which requires that all series of a metric are together.
 type page struct{ text []byte }
 
 // The types of metrics.
@@ -21,7 +21,7 @@ const (
 	counter = "counter"
 )
 
-// each() writes a metric with up to n series. series() returns the labels and the value of a series, or false to leave
+// each writes a metric with up to n series. series returns the labels and the value of a series, or false to leave
 // the series out.
 func (p *page) each(n int, name, kind, help string, series func(i int) (labels string, value float64, ok bool)) {
 	begun := false
@@ -38,7 +38,7 @@ func (p *page) each(n int, name, kind, help string, series func(i int) (labels s
 	}
 }
 
-// one() writes a gauge with a single series and without labels.
+// one writes a gauge with a single series and without labels.
 func (p *page) one(name, help string, value float64) {
 	p.head(name, gauge, help)
 	p.series(name, "", value)
@@ -64,7 +64,7 @@ func (p *page) series(name, labels string, value float64) {
 	p.text = append(p.text, '\n')
 }
 
-// labels() returns the text of labels. The arguments are names and values in turn.
+// labels returns the text of labels. The arguments are names and values in turn.
 func labels(pairs ...string) string {
 	var out strings.Builder
 	size := 0
@@ -86,7 +86,7 @@ func labels(pairs ...string) string {
 
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// escape() returns the text of a label's value. Clients choose the names of groups, and Prometheus rejects a whole page that is not in
+// escape returns the text of a label's value. Clients choose the names of groups, and Prometheus rejects a whole page that is not in
 // UTF-8. So a byte that is not valid UTF-8 becomes \x and two digits.
 func escape(value string) string {
 	if !utf8.ValidString(value) {
@@ -108,10 +108,10 @@ func truth(is bool) float64 {
 	return 0
 }
 
-// The type families has the metrics of the broker's registry by name.
+// families has the metrics of the broker's registry by name.
 type families map[string]*dto.MetricFamily
 
-// registered() writes the metrics of the registry, sorted by name.
+// registered writes the metrics of the registry, sorted by name.
 func (p *page) registered(own families) {
 	names := make([]string, 0, len(own))
 	for name := range own {
@@ -125,7 +125,7 @@ func (p *page) registered(own families) {
 	p.text = out.Bytes()
 }
 
-// sum() adds up the values of all series of a metric.
+// sum adds up the values of all series of a metric.
 func (f families) sum(name string) (sum float64) {
 	for _, m := range f[name].GetMetric() {
 		sum += m.GetGauge().GetValue() + m.GetCounter().GetValue()
@@ -133,7 +133,7 @@ func (f families) sum(name string) (sum float64) {
 	return sum
 }
 
-// durations() writes how long the requests of one API took, as a histogram with the given name and labels.
+// durations writes how long the requests of one API took, as a histogram with the given name and labels.
 func (p *page) durations(name, labels string, f families, api string) {
 	for _, m := range f["troupe_kafka_request_duration_seconds"].GetMetric() {
 		if m.GetLabel()[0].GetValue() != api {

@@ -21,7 +21,7 @@ type cpuUse struct {
 // minCPUInterval is the shortest interval for which the use of the processors is measured.
 const minCPUInterval = 5 * time.Second
 
-// idle() returns the share of the processors that the process did not use in the last seconds. cpuTime is the processor
+// idle returns the share of the processors that the process did not use in the last seconds. cpuTime is the processor
 // time of the process in seconds.
 func (c *cpuUse) idle(cpuTime float64, now time.Time) float64 {
 	c.mu.Lock()

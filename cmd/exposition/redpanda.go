@@ -2,7 +2,7 @@ package exposition
 
 import "github.com/troupe-mq/troupe/wire"
 
-// redpanda() writes metrics with the names and labels of Redpanda's public metrics. In Redpanda, a shard is the part of a
+// redpanda writes metrics with the names and labels of Redpanda's public metrics. In Redpanda, a shard is the part of a
 // broker that runs on one processor core. Here, a whole broker of Troupe counts as one shard.
 func (p *page) redpanda(d *data) {
 	if d.Broker == wire.NoBroker {

@@ -2,7 +2,7 @@ package exposition
 
 import "github.com/troupe-mq/troupe/wire"
 
-// troupe() writes the metrics with Troupe's own names, except those in the broker's Prometheus registry.
+// troupe writes the metrics with Troupe's own names, except those in the broker's Prometheus registry.
 func (p *page) troupe(d *data) {
 	p.offsets(d, "troupe_partition_log_end_offset", "Offset of the next record.", func(f *wire.PartitionFigures) int64 { return int64(f.LogEnd) })
 	p.offsets(d, "troupe_partition_high_watermark", "Consumers can read the records below this offset.", func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
@@ -43,14 +43,14 @@ func (p *page) troupe(d *data) {
 	p.shareGroups(d)
 }
 
-// offsets() writes a metric of the partitions that this broker leads.
+// offsets writes a metric of the partitions that this broker leads.
 func (p *page) offsets(d *data, name, help string, value func(*wire.PartitionFigures) int64) {
 	p.each(len(d.Partitions), name, gauge, help, func(i int) (string, float64, bool) {
 		return d.ofLeader[i], float64(value(&d.Partitions[i])), d.Partitions[i].Known
 	})
 }
 
-// served() reports whether the broker leads partitions of a topic, or has exchanged records of the topic with clients.
+// served reports whether the broker leads partitions of a topic, or has exchanged records of the topic with clients.
 func served(t *wire.TopicFigures) bool { return t.Leads || t.Clients != wire.Traffic{} }
 
 // The fields of counts are numbers of partitions that this broker leads.
@@ -76,7 +76,7 @@ func (d *data) counts() (c counts) {
 	return c
 }
 
-// working() returns the number of brokers that are not fenced.
+// working returns the number of brokers that are not fenced.
 func (d *data) working() (working int) {
 	for i := range d.Brokers {
 		if !d.Brokers[i].Fenced {

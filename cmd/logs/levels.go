@@ -76,7 +76,7 @@ func (l *Levels) setLowest() {
 	l.lowest.Set(slices.Min(append(slices.Collect(maps.Values(*l.own.Load())), l.root.Level())))
 }
 
-// allows() reports whether a module logs lines of a level.
+// allows reports whether a module logs lines of a level.
 func (l *Levels) allows(module string, level slog.Level) bool {
 	if own, found := l.Own(module); found {
 		return level >= own

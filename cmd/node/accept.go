@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type acceptor accepts the connections of a port that several protocols share. A connection is silent until its first
+// acceptor accepts the connections of a port that several protocols share. A connection is silent until its first
 // bytes show its protocol.
 type acceptor struct {
 	listener  retryingListener
@@ -22,7 +22,7 @@ type acceptor struct {
 	limits    *portLimits // further limits for clients, or nil
 	maxSilent int         // limit of silent connections, which are also counted as open
 	refused   func()      // called for each connection that a limit forbids, or nil
-	// excess() returns 0 if a connection may be served. If the host connects too often, excess() returns how long to hold the
+	// excess returns 0 if a connection may be served. If the host connects too often, excess returns how long to hold the
 	// connection before it is closed. The field is nil if there is no such limit.
 	excess func(host string) time.Duration
 
@@ -39,7 +39,7 @@ type openLimit struct {
 	open atomic.Int64
 }
 
-// enter() counts the connection of a host, or returns false if too many are open. The limit is higher for clients on the
+// enter counts the connection of a host, or returns false if too many are open. The limit is higher for clients on the
 // broker's machine. So an operator can still connect from this machine when other clients have reached the normal limit.
 func (l *openLimit) enter(host string) bool {
 	limit := l.max()
@@ -65,8 +65,8 @@ func newAcceptor(l net.Listener, port string, maxOpen, maxSilent int, log *slog.
 	}
 }
 
-// accept() calls route(c) for every connection c, on a goroutine of its own. It returns nil when the port is closed, or
-// the error of a listener that has failed. route() must call a.identified(c) once it knows the protocol, and return when
+// accept calls route(c) for every connection c, on a goroutine of its own. It returns nil when the port is closed, or
+// the error of a listener that has failed. route must call a.identified(c) once it knows the protocol, and return when
 // the connection has ended.
 func (a *acceptor) accept(route func(net.Conn)) error {
 	for {
@@ -100,8 +100,8 @@ func (a *acceptor) accept(route func(net.Conn)) error {
 	}
 }
 
-// admit() counts a new connection, or returns false if too many are open. Silent connections cannot block other clients: if
-// there are maxSilent silent connections, admit() closes one of them.
+// admit counts a new connection, or returns false if too many are open. Silent connections cannot block other clients: if
+// there are maxSilent silent connections, admit closes one of them.
 func (a *acceptor) admit(c net.Conn, host string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -135,7 +135,7 @@ func (a *acceptor) admit(c net.Conn, host string) bool {
 	return true
 }
 
-// identified() stops counting a connection as silent. It returns false if the port has been closed.
+// identified stops counting a connection as silent. It returns false if the port has been closed.
 func (a *acceptor) identified(c net.Conn) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -143,8 +143,8 @@ func (a *acceptor) identified(c net.Conn) bool {
 	return !a.closed
 }
 
-// hold() closes a connection after a pause, so that its client does not connect again at once. If the acceptor holds too many
-// connections already, hold() closes the connection without a pause.
+// hold closes a connection after a pause, so that its client does not connect again at once. If the acceptor holds too many
+// connections already, hold closes the connection without a pause.
 func (a *acceptor) hold(c net.Conn, host string, pause time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -159,10 +159,10 @@ func (a *acceptor) hold(c net.Conn, host string, pause time.Duration) {
 	})
 }
 
-// heldShare limits how many connections hold() keeps open at the same time: at most maxSilent/heldShare.
+// heldShare limits how many connections hold keeps open at the same time: at most maxSilent/heldShare.
 const heldShare = 16
 
-// release() closes a held connection. The caller has locked the mutex.
+// release closes a held connection. The caller has locked the mutex.
 func (a *acceptor) release(c net.Conn) {
 	if a.held[c] == nil {
 		return
@@ -178,7 +178,7 @@ func (a *acceptor) isClosed() bool {
 	return a.closed
 }
 
-// close() stops accepting and closes silent connections. The servers of the protocols end the other connections.
+// close stops accepting and closes silent connections. The servers of the protocols end the other connections.
 func (a *acceptor) close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -193,7 +193,7 @@ func (a *acceptor) close() {
 	}
 }
 
-// wait() returns when all connections have ended, or when ctx ends. Call close() first.
+// wait returns when all connections have ended, or when ctx ends. Call close first.
 func (a *acceptor) wait(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -233,7 +233,7 @@ func (l *retryingListener) Accept() (net.Conn, error) {
 	}
 }
 
-// warn() logs that clients cannot connect. It limits how often each message is repeated.
+// warn logs that clients cannot connect. It limits how often each message is repeated.
 func (l *retryingListener) warn(message string, about ...any) {
 	if skipped, ok := l.logged.Allow(message, time.Now()); ok { //nolint:forbidigo // only for the time between two log lines
 		l.log.Warn(message, append(about, "port", l.port, "not_logged", skipped)...) //nolint:sloglint // callers pass constants

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// With the race detector, this test fails if the acceptor counts a connection only after wait() has been called.
+// With the race detector, this test fails if the acceptor counts a connection only after wait has been called.
 func TestAcceptorCountsConnectionsBeforeWait(t *testing.T) {
 	for range 100 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -21,12 +21,12 @@ import (
 type addressBook struct {
 	mu      sync.Mutex
 	brokers map[wire.BrokerID]*entry
-	links   *peer.Links     // nil until attach() was called
+	links   *peer.Links     // nil until attach was called
 	shunned map[string]bool // addresses of a copy of this cluster, or of its original
 	changed chan struct{}
 }
 
-// The type entry holds what is known about one broker.
+// entry holds what is known about one broker.
 type entry struct {
 	incarnation wire.Incarnation // registered incarnation, or 0
 	registered  string           // address in the metadata log, or ""
@@ -39,7 +39,7 @@ func newAddressBook() *addressBook {
 	return &addressBook{brokers: make(map[wire.BrokerID]*entry), shunned: make(map[string]bool), changed: make(chan struct{}, 1)}
 }
 
-// addresses() lists all addresses of the broker, the most likely one first.
+// addresses lists all addresses of the broker, the most likely one first.
 func (e *entry) addresses() []string {
 	var list []string
 	add := func(address string) {
@@ -55,7 +55,7 @@ func (e *entry) addresses() []string {
 	return list
 }
 
-// update() changes an entry and passes its addresses to the links.
+// update changes an entry and passes its addresses to the links.
 func (b *addressBook) update(id wire.BrokerID, change func(*entry)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,7 +81,7 @@ func (b *addressBook) updateLinks(id wire.BrokerID, e *entry) {
 	}
 }
 
-// attach() passes all known addresses to the links, and later every change.
+// attach passes all known addresses to the links, and later every change.
 func (b *addressBook) attach(links *peer.Links) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -91,7 +91,7 @@ func (b *addressBook) attach(links *peer.Links) {
 	}
 }
 
-// register() sets a broker's incarnation and address to those that the metadata log has.
+// register sets a broker's incarnation and address to those that the metadata log has.
 func (b *addressBook) register(id wire.BrokerID, incarnation wire.Incarnation, addresses []string) {
 	b.update(id, func(e *entry) {
 		e.incarnation, e.removed = incarnation, false
@@ -101,7 +101,7 @@ func (b *addressBook) register(id wire.BrokerID, incarnation wire.Incarnation, a
 	})
 }
 
-// remove() marks a broker as removed from the cluster.
+// remove marks a broker as removed from the cluster.
 func (b *addressBook) remove(id wire.BrokerID) {
 	b.update(id, func(e *entry) { *e = entry{alive: e.alive, removed: true} })
 }
@@ -157,7 +157,7 @@ func (e *entry) removeProcess(m gossip.Member) {
 	e.alive = slices.DeleteFunc(e.alive, func(other gossip.Member) bool { return other.Incarnation == m.Incarnation })
 }
 
-// members() lists the other brokers of the cluster, sorted by id, each with its most likely address.
+// members lists the other brokers of the cluster, sorted by id, each with its most likely address.
 func (b *addressBook) members() []wire.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -183,7 +183,7 @@ func (b *addressBook) hasAuthorizer() bool {
 	return false
 }
 
-// missing() lists the brokers that are registered but not seen by gossip, with their registered addresses.
+// missing lists the brokers that are registered but not seen by gossip, with their registered addresses.
 func (b *addressBook) missing() []wire.Member {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -196,7 +196,7 @@ func (b *addressBook) missing() []wire.Member {
 	return list
 }
 
-// contacts() lists all addresses at which a broker of the cluster may be reachable, sorted.
+// contacts lists all addresses at which a broker of the cluster may be reachable, sorted.
 func (b *addressBook) contacts() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// process() returns an incarnation of broker 2 as gossip sees it.
+// process returns an incarnation of broker 2 as gossip sees it.
 func process(incarnation wire.Incarnation, address string) gossip.Member {
 	return gossip.Member{Broker: 2, Directory: "d", Incarnation: incarnation, Address: address}
 }

@@ -21,7 +21,7 @@ const (
 // StandardAuthorizer is the value of KeyAuthorizer with which Kafka checks ACLs.
 const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-// authorizes() reports whether the broker checks the permissions of clients.
+// authorizes reports whether the broker checks the permissions of clients.
 func (c Config) authorizes() bool { return c.Static[KeyAuthorizer] != "" }
 
 func (c Config) validateAuthorizer() error {

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// authorizing() starts a broker with an authorizer and one super user. The returned function stops the broker, and
+// authorizing starts a broker with an authorizer and one super user. The returned function stops the broker, and
 // returns the broker's log.
 func authorizing(t *testing.T, disk *crashfs.FS, superUser string) (n *node.Node, stop func() string) {
 	t.Helper()

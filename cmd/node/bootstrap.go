@@ -204,7 +204,7 @@ func (n *Node) ownHello() wire.Hello {
 // maxMembersSent limits the members in a Hello. One reachable member is enough for the receiver to find the cluster.
 const maxMembersSent = 256
 
-// brokers() lists this broker, and then the others.
+// brokers lists this broker, and then the others.
 func (n *Node) brokers() []wire.Member {
 	list := append([]wire.Member{{Broker: n.identity.Load().BrokerID, Address: n.clusterAddress}}, n.book.members()...)
 	return list[:min(len(list), maxMembersSent)]
@@ -288,7 +288,7 @@ func (n *Node) loadPeers() {
 	}
 }
 
-// join() asks the members of a cluster, one after the other, to register this broker. Then it saves the new identity of this
+// join asks the members of a cluster, one after the other, to register this broker. Then it saves the new identity of this
 // broker.
 func (n *Node) join(ctx context.Context, d bootstrap.Decision) error {
 	identity := n.dirs[0].Identity()

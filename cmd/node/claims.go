@@ -44,7 +44,7 @@ type refusedClaim struct {
 	claim  error
 }
 
-// current() returns the claim if it is younger than claimMemory, or nil.
+// current returns the claim if it is younger than claimMemory, or nil.
 func (c *refusedClaim) current(now time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +54,7 @@ func (c *refusedClaim) current(now time.Time) error {
 	return c.claim
 }
 
-// record() keeps a claim and reports whether it should be logged.
+// record keeps a claim and reports whether it should be logged.
 func (c *refusedClaim) record(now time.Time, claim error) (log bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +127,7 @@ func (n *Node) lookForMissing() error {
 	}
 }
 
-// yield() saves to disk that this broker joins the claiming cluster at its next start. Call it only when nothing uses
+// yield saves to disk that this broker joins the claiming cluster at its next start. Call it only when nothing uses
 // the directories any more. If a topic was created since the claim, the broker stays in the cluster that it has founded.
 func (n *Node) yield() error {
 	yielded := n.yielded.Load()
@@ -142,7 +142,7 @@ func (n *Node) yield() error {
 	return n.saveBootstrap(savedBootstrap{ClusterID: identity.ClusterID, DirectoryID: identity.DirectoryID, Yielding: true, Join: yielded.by})
 }
 
-// finishYielding runs when the broker starts again after yield(). It removes the identity and the metadata of the founded cluster
+// finishYielding runs when the broker starts again after yield. It removes the identity and the metadata of the founded cluster
 // from the directories, and makes the broker join the claiming cluster.
 func (n *Node) finishYielding(context.Context) error {
 	saved := n.savedBootstrap()

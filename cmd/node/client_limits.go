@@ -38,14 +38,14 @@ type portLimits struct {
 	rate pace // listener.name.NAME.max.connection.creation.rate
 }
 
-// The type pace limits how often something happens. Up to perSecond events may happen at once. If perSecond is 2, the third
+// pace limits how often something happens. Up to perSecond events may happen at once. If perSecond is 2, the third
 // of three events at once waits for half a second.
 type pace struct {
 	perSecond int64
 	next      time.Time // each event moves this time 1/perSecond seconds forward, and waits until this time is at most a second in the future
 }
 
-// take() counts an event, and returns how long to wait before it.
+// take counts an event, and returns how long to wait before it.
 func (p *pace) take(now time.Time) time.Duration {
 	if p.perSecond <= 0 {
 		return 0
@@ -57,7 +57,7 @@ func (p *pace) take(now time.Time) time.Duration {
 	return max(0, p.next.Sub(now)-time.Second)
 }
 
-// delay() counts a new connection, and returns how long the listener must wait before serving the connection.
+// delay counts a new connection, and returns how long the listener must wait before serving the connection.
 func (l *portLimits) delay(now time.Time) time.Duration {
 	if l == nil {
 		return 0
@@ -67,7 +67,7 @@ func (l *portLimits) delay(now time.Time) time.Duration {
 	return max(l.all.rate.take(now), l.rate.take(now))
 }
 
-// enter() counts the connection of a host. It returns the limit that forbids the connection, or "".
+// enter counts the connection of a host. It returns the limit that forbids the connection, or "".
 func (l *portLimits) enter(host string) (limit string) {
 	if l == nil {
 		return ""
@@ -101,7 +101,7 @@ func maxNewcomers(total int) int { return max(total/4, minNewcomers) }
 // connections.
 const minNewcomers = 100
 
-// settle() stops counting a connection as a newcomer. It is called when the client has authenticated or when the connection ends,
+// settle stops counting a connection as a newcomer. It is called when the client has authenticated or when the connection ends,
 // whichever comes first.
 func (l *portLimits) settle(host string) {
 	if l == nil {
@@ -114,7 +114,7 @@ func (l *portLimits) settle(host string) {
 	}
 }
 
-// leave() counts the end of a connection that enter() has allowed. The caller must have called settle() for it.
+// leave counts the end of a connection that enter has allowed. The caller must have called settle for it.
 func (l *portLimits) leave(host string) {
 	if l == nil {
 		return
@@ -135,8 +135,8 @@ const (
 	keyCreationRate   = "max.connection.creation.rate"
 )
 
-// configure() changes the limits while connections are open. If the overrides have changed, it returns the host names
-// in the overrides, with their limits. The caller must pass them to find(), which looks up their addresses.
+// configure changes the limits while connections are open. If the overrides have changed, it returns the host names
+// in the overrides, with their limits. The caller must pass them to find, which looks up their addresses.
 func (l *clientLimits) configure(c Config) (hosts map[string]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -160,7 +160,7 @@ func (l *clientLimits) configure(c Config) (hosts map[string]int) {
 // lookupPause is the mean time between two attempts to find the address of a host.
 const lookupPause = 30 * time.Second
 
-// find() looks up the addresses of hosts that have their own limits, and applies these limits. It repeats failed lookups until it has
+// find looks up the addresses of hosts that have their own limits, and applies these limits. It repeats failed lookups until it has
 // found all hosts, or until the overrides change.
 func (l *clientLimits) find(ctx context.Context, overrides string, hosts map[string]int, log *slog.Logger) {
 	for warned := false; ; warned = true {
@@ -195,7 +195,7 @@ func (l *clientLimits) findOnce(ctx context.Context, overrides string, hosts map
 	return errors.Join(problems...)
 }
 
-// override() sets the limit of the addresses of a host. It returns false if the overrides have changed.
+// override sets the limit of the addresses of a host. It returns false if the overrides have changed.
 func (l *clientLimits) override(overrides string, addresses []netip.Addr, limit int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

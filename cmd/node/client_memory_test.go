@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type hungry runs clients that make a broker hold memory.
+// hungry runs clients that make a broker hold memory.
 type hungry struct {
 	t       *testing.T
 	address string
@@ -26,7 +26,7 @@ type hungry struct {
 	clients sync.WaitGroup
 }
 
-// each() runs n clients until ctx ends. Each client connects and calls f, again and again.
+// each runs n clients until ctx ends. Each client connects and calls f, again and again.
 func (h *hungry) each(n int, f func(c net.Conn)) {
 	for range n {
 		h.clients.Go(func() {
@@ -53,7 +53,7 @@ func ask(c net.Conn, q kmsg.Request) (answered bool) {
 	return err == nil && n > 0
 }
 
-// expanding() returns a batch of a few kilobytes whose records have 64 MiB when decompressed.
+// expanding returns a batch of a few kilobytes whose records have 64 MiB when decompressed.
 func expanding() []byte {
 	var b record.Builder
 	b.Reset(record.Zstd, 0, false)

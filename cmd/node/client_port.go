@@ -136,7 +136,7 @@ func (n *Node) openLogins(l *Listener) (*sasl.Server, error) {
 	return sasl.NewServer(cfg)
 }
 
-// passwords() returns the checker of users' passwords. All ports share it, because it limits how many passwords the broker
+// passwords returns the checker of users' passwords. All ports share it, because it limits how many passwords the broker
 // checks at once.
 func (n *Node) passwords() *sasl.Users {
 	if n.users == nil {
@@ -145,7 +145,7 @@ func (n *Node) passwords() *sasl.Users {
 	return n.users
 }
 
-// credentials() returns the credentials of the cluster's users, or nil until the broker has them.
+// credentials returns the credentials of the cluster's users, or nil until the broker has them.
 func (n *Node) credentials() wire.Credentials {
 	if broker := n.actors.Load(); broker != nil {
 		return broker.View().Credentials()

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The constant briefly is enough time for an answer if the machine is idle.
+// briefly is enough time for an answer if the machine is idle.
 const briefly = 200 * time.Millisecond
 
 func TestStartingBrokerReturnsErrorToClients(t *testing.T) {

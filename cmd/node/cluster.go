@@ -118,7 +118,7 @@ func (n *Node) registerOther(ctx context.Context, registration metadata.Register
 	return answer
 }
 
-// connect() starts gossip and prepares the links. The links connect to other brokers when the actors call linkTable.Attach.
+// connect starts gossip and prepares the links. The links connect to other brokers when the actors call linkTable.Attach.
 func (n *Node) connect(ctx context.Context) error {
 	me := n.identity.Load()
 	n.links = peer.New(peer.Identity{

@@ -41,7 +41,7 @@ func newClusterPort(l net.Listener, maxOpen int, log *slog.Logger, now func() ti
 	}
 }
 
-// handle() sets the function that serves connections with the given preface. This function must close the connections.
+// handle sets the function that serves connections with the given preface. This function must close the connections.
 // clusterPort closes connections with any other preface, and counts them as unknown.
 func (p *clusterPort) handle(preface [4]byte, serve func(net.Conn)) {
 	p.mu.Lock()
@@ -59,7 +59,7 @@ func (p clusterPorts) handle(preface [4]byte, serve func(net.Conn)) {
 	}
 }
 
-// run() accepts connections until the port is closed, or until its listener fails.
+// run accepts connections until the port is closed, or until its listener fails.
 func (p *clusterPort) run() error { return p.acceptor.accept(p.route) }
 
 func (p *clusterPort) route(c net.Conn) {
@@ -89,7 +89,7 @@ func readPreface(c net.Conn, timeout time.Duration) (preface [4]byte, err error)
 	return preface, c.SetReadDeadline(time.Time{})
 }
 
-// refuse() closes a connection with an unknown preface. It logs at most one of these connections per minute.
+// refuse closes a connection with an unknown preface. It logs at most one of these connections per minute.
 func (p *clusterPort) refuse(c net.Conn, preface [4]byte) {
 	p.unknown.Inc()
 	_ = c.Close()

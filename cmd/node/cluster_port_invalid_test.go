@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// knock() sends data to a cluster port and waits until the broker closes the connection.
+// knock sends data to a cluster port and waits until the broker closes the connection.
 func knock(t *testing.T, address string, said ...[]byte) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)

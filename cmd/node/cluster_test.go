@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // patience is the longest wait of a test for an expected state. The machine may be busy.
 const patience = 30 * time.Second
 
-// eventually() waits until holds() returns true.
+// eventually waits until holds returns true.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -56,7 +56,7 @@ func logTo(t *testing.T, name string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, nil)).With("broker", name)
 }
 
-// options() returns the options of a broker on a disk in memory.
+// options returns the options of a broker on a disk in memory.
 func options(t *testing.T, disk *crashfs.FS) node.Options {
 	t.Helper()
 	return node.Options{FS: disk, Logger: logTo(t, fmt.Sprintf("%p", disk))}

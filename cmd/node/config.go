@@ -144,10 +144,10 @@ func (c Config) Validate() error {
 	return errors.Join(c.validatePorts(), c.validateCluster(), c.validateAuthorizer(), c.FirstUser.validate())
 }
 
-// The type port is a configured port, with the key that sets it.
+// port is a configured port, with the key that sets it.
 type port struct{ key, address string }
 
-// ports() lists the ports that the broker binds.
+// ports lists the ports that the broker binds.
 func (c Config) ports() []port {
 	var list []port
 	for _, l := range c.Listeners {

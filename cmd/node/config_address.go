@@ -79,7 +79,7 @@ func isWildcard(host string) bool {
 	return err == nil && ip.IsUnspecified()
 }
 
-// overlaps() reports whether two addresses (host:port) cannot both be bound. A host name overlaps only with itself and with
+// overlaps reports whether two addresses (host:port) cannot both be bound. A host name overlaps only with itself and with
 // wildcards.
 func overlaps(a, b string) bool {
 	hostA, portA, errA := splitAddress(a)
@@ -90,7 +90,7 @@ func overlaps(a, b string) bool {
 	return hostA == hostB || includes(hostA, hostB) || includes(hostB, hostA)
 }
 
-// includes() reports whether a host is a wildcard that includes another host. 0.0.0.0 stands for all IPv4 addresses, :: and ""
+// includes reports whether a host is a wildcard that includes another host. 0.0.0.0 stands for all IPv4 addresses, :: and ""
 // for all addresses.
 func includes(wildcard, host string) bool {
 	if !isWildcard(wildcard) {
@@ -106,7 +106,7 @@ func includes(wildcard, host string) bool {
 //   - otherwise the host in the parameter "listen", with the port of the socket. Other machines cannot connect to a wildcard. So for a
 //     wildcard, the result has the machine's first IPv4 address that is not loopback.
 //
-// The parameter "socket" is the bound address. The function interfaces() is net.InterfaceAddrs, except in tests.
+// The parameter "socket" is the bound address. The function interfaces is net.InterfaceAddrs, except in tests.
 func reachableAddress(listen, advertise string, socket net.Addr, interfaces func() ([]net.Addr, error)) (host string, port int32, err error) {
 	boundTo, err := netip.ParseAddrPort(socket.String())
 	if err != nil {

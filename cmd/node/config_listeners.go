@@ -65,7 +65,7 @@ type listenerEntry struct {
 	address string
 }
 
-// entries() parses the value of the key "listeners" or "advertised.listeners", and returns the entries for clients.
+// entries parses the value of the key "listeners" or "advertised.listeners", and returns the entries for clients.
 func (n listenerNames) entries(value string) []listenerEntry {
 	return n.forClients(n.allEntries(value))
 }
@@ -93,7 +93,7 @@ func (n listenerNames) allEntries(value string) []listenerEntry {
 	return list
 }
 
-// only() returns the address in a value that must have a single entry, without encryption.
+// only returns the address in a value that must have a single entry, without encryption.
 func (n listenerNames) only(value string) (string, error) {
 	entries := n.entries(value)
 	if len(entries) != 1 {
@@ -115,7 +115,7 @@ func (n listenerNames) isController(name string) bool {
 	return false
 }
 
-// mapped() returns the protocol of a listener in listener.security.protocol.map, or false if the listener has no entry there.
+// mapped returns the protocol of a listener in listener.security.protocol.map, or false if the listener has no entry there.
 func (n listenerNames) mapped(name string) (protocol string, ok bool) {
 	for entry := range strings.SplitSeq(n.protocols, ",") {
 		listener, protocol, _ := strings.Cut(entry, ":")
@@ -126,7 +126,7 @@ func (n listenerNames) mapped(name string) (protocol string, ok bool) {
 	return "", false
 }
 
-// protocol() returns the protocol of a listener. Without an entry in the map, the name of the listener must begin with
+// protocol returns the protocol of a listener. Without an entry in the map, the name of the listener must begin with
 // its protocol, as in PLAINTEXT_HOST. A listener without a name has no encryption.
 func (n listenerNames) protocol(name string) (wire.SecurityProtocol, error) {
 	protocol, mapped := n.mapped(name)
@@ -206,7 +206,7 @@ func (n listenerNames) parseListeners(value string, advertised []listenerEntry) 
 	return listeners, nil
 }
 
-// advertise() gives each listener its entry of advertised.listeners.
+// advertise gives each listener its entry of advertised.listeners.
 func (n listenerNames) advertise(listeners []Listener, advertised []listenerEntry) error {
 	for _, entry := range advertised {
 		name := cmp.Or(entry.name, wire.DefaultListener)

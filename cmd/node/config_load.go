@@ -75,7 +75,7 @@ func LoadConfig(sources Sources) (Config, error) {
 	return config, err
 }
 
-// The type reader holds the settings that are needed to read other settings.
+// reader holds the settings that are needed to read other settings.
 type reader struct {
 	names listenerNames
 	home  string // home directory, or ""
@@ -119,7 +119,7 @@ func newConfig(settings map[string]Setting, r reader) (Config, error) {
 	return config, nil
 }
 
-// apply() checks one setting and puts it into c.
+// apply checks one setting and puts it into c.
 func (c *Config) apply(setting Setting, r reader) (err error) {
 	switch setting.Key {
 	case KeyData:
@@ -186,7 +186,7 @@ func parseBool(value string) (bool, error) {
 	return is, err
 }
 
-// paths() splits a list of paths.
+// paths splits a list of paths.
 func (r reader) paths(value string) ([]string, error) {
 	paths := splitList(value)
 	for i := range paths {

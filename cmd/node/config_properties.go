@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The type property is one key and value of a properties file.
+// property is one key and value of a properties file.
 type property struct {
 	key, value string
 	line       int // number of its first line, from 1

@@ -86,7 +86,7 @@ func listenFor(address string) string {
 	return ":" + port
 }
 
-// controller() returns the address and protocol of the first listener for controllers, or "" if there is none.
+// controller returns the address and protocol of the first listener for controllers, or "" if there is none.
 func (n listenerNames) controller(value string) (address, protocol string, err error) {
 	for _, entry := range splitList(value) {
 		name, address, named := strings.Cut(entry, "://")

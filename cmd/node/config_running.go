@@ -28,7 +28,7 @@ func (n *Node) onConfigChange(image *metadata.Local) {
 // maxClients returns how many connections of clients may be open at present.
 func (n *Node) maxClients() int { return int(n.clientLimit.Load()) }
 
-// cleaning() returns the settings of compaction for each log directory. memory is the memory limit of the process in bytes.
+// cleaning returns the settings of compaction for each log directory. memory is the memory limit of the process in bytes.
 func (c Config) cleaning(memory int64) storage.Cleaning {
 	return storage.Cleaning{
 		Interval:       max(c.millis("log.cleaner.backoff.ms"), time.Millisecond),

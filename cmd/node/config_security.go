@@ -24,7 +24,7 @@ import (
 
 const overridePrefix = "listener.name."
 
-// The type override is the key of a setting for one listener, or for one SASL mechanism of a listener.
+// override is the key of a setting for one listener, or for one SASL mechanism of a listener.
 type override struct {
 	listener  string
 	mechanism string // in upper case, or ""
@@ -70,7 +70,7 @@ type SASL struct {
 	PlainDropped bool // the configuration has PLAIN, but the listener does not offer it, because it has no encryption
 }
 
-// limit() reads the limits that are set for one listener.
+// limit reads the limits that are set for one listener.
 func (l *Listener) limit(settings map[string]Setting) {
 	for key, s := range settings {
 		o, ofListener := splitOverride(key)
@@ -86,7 +86,7 @@ func (l *Listener) limit(settings map[string]Setting) {
 	}
 }
 
-// secure() reads the settings for the encryption and authentication of a listener.
+// secure reads the settings for the encryption and authentication of a listener.
 func (r reader) secure(l *Listener, settings map[string]Setting) error {
 	own := settingsOf(l.Name, "", settings)
 	if l.Protocol == wire.ProtocolSSL || l.Protocol == wire.ProtocolSASLSSL {
@@ -183,7 +183,7 @@ func settingsOf(listener, mechanism string, settings map[string]Setting) ownSett
 	return own
 }
 
-// number() returns the value of a key as a whole number, or the default of the key.
+// number returns the value of a key as a whole number, or the default of the key.
 func (o ownSettings) number(key string) int64 {
 	text, set := o[key]
 	if _, value, err := checkKey(key, text); set && err == nil {

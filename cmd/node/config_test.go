@@ -23,7 +23,7 @@ func writeConfig(t *testing.T, name, text string) string {
 	return path
 }
 
-// load() returns the Config of valid sources.
+// load returns the Config of valid sources.
 func load(t *testing.T, sources Sources) Config {
 	t.Helper()
 	config, err := LoadConfig(sources)

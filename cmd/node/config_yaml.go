@@ -75,7 +75,7 @@ func flattenYAML(flat map[string]string, prefix string, node map[string]yamlValu
 	return nil
 }
 
-// property() returns a value as a server.properties file has it: the entries of a list are separated by commas.
+// property returns a value as a server.properties file has it: the entries of a list are separated by commas.
 func (v yamlValue) property() (string, error) {
 	if v.list == nil {
 		return v.text, nil

@@ -22,7 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// greet() opens a connection, sends the first request of a protocol and waits for an answer. It returns false if the broker
+// greet opens a connection, sends the first request of a protocol and waits for an answer. It returns false if the broker
 // refused the connection.
 func greet(t *testing.T, address string, hello []byte) (served bool) {
 	t.Helper()

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type descriptors says how many file descriptors each part of the broker may use. Connections must leave enough for the
+// descriptors says how many file descriptors each part of the broker may use. Connections must leave enough for the
 // logs, because an append can fail without a free descriptor.
 type descriptors struct {
 	clients  int // connections of Kafka clients and native clients

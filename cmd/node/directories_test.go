@@ -16,7 +16,7 @@ func TestDirectoryThatBecameBlankIsOffline(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		found []foundDirectory
-		// The field "listed" has the directories in directories.json. Without this file, they come from the metadata, and have no
+		// listed has the directories in directories.json. Without this file, they come from the metadata, and have no
 		// paths. If the metadata are missing too, one empty entry stands for any directory.
 		listed []savedDirectory
 		want   []savedDirectory

@@ -189,7 +189,7 @@ func stopNode(t *testing.T, n *node.Node) {
 	}
 }
 
-// leaderless() returns the topics whose first partition has no leader.
+// leaderless returns the topics whose first partition has no leader.
 func leaderless(t *testing.T, admin *kadm.Client) (topics []string) {
 	t.Helper()
 	listed, err := admin.ListTopics(t.Context())

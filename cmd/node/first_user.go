@@ -35,7 +35,7 @@ func (u FirstUser) validate() error {
 	return nil
 }
 
-// founding() returns the credentials and the ACLs of the first user of a new cluster. It derives the credentials from the user's password.
+// founding returns the credentials and the ACLs of the first user of a new cluster. It derives the credentials from the user's password.
 func (c Config) founding() (f metadata.FoundCluster, err error) {
 	user := c.FirstUser
 	if user.Name == "" {

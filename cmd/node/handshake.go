@@ -14,10 +14,10 @@ import (
 // whether the client uses TLS. If a Kafka client connects without TLS to such a listener, the broker sends no TLS alert: a Java
 // client would read the alert as the length of an answer, and allocate hundreds of megabytes.
 
-// begin() returns the first four bytes of the client, after the TLS handshake if there is one. The reader of the returned
+// begin returns the first four bytes of the client, after the TLS handshake if there is one. The reader of the returned
 // connection gets these bytes, too. If only one of client and listener uses TLS, the error is errMismatch. A browser or another
 // broker that connects without TLS causes no error here: a function in m.others later tells it the right port. If a client on the
-// same host has violated a protocol in the last seconds, begin() also waits for violationPause.
+// same host has violated a protocol in the last seconds, begin also waits for violationPause.
 func (m *mux) begin(socket net.Conn) (c net.Conn, first [4]byte, user wire.Principal, err error) {
 	var deadline time.Time
 	if m.certificates != nil || m.listener.SASL != nil {
@@ -68,7 +68,7 @@ func (m *mux) refuseMismatch(socket net.Conn, first [4]byte) {
 	_ = socket.Close()
 }
 
-// warn() logs a fault of a client. It limits how often each message is repeated for a host.
+// warn logs a fault of a client. It limits how often each message is repeated for a host.
 func (m *mux) warn(message string, from net.Addr, about ...any) {
 	if skipped, ok := m.logged.Allow(message+" "+wire.HostOf(from), time.Now()); ok { //nolint:forbidigo // only for the time between two log lines
 		about = append(about, "listener", m.listener.Name, "from", from.String(), "not_logged", skipped)
@@ -76,7 +76,7 @@ func (m *mux) warn(message string, from net.Addr, about ...any) {
 	}
 }
 
-// handshake() does the TLS handshake, in which the client checks the certificate of the broker. If the listener wants
+// handshake does the TLS handshake, in which the client checks the certificate of the broker. If the listener wants
 // client certificates, the broker also checks the certificate of the client.
 func (m *mux) handshake(socket net.Conn, deadline time.Time) (c net.Conn, first [4]byte, user wire.Principal, err error) {
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)

@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type authority signs certificates for tests.
+// authority signs certificates for tests.
 type authority struct {
 	t    *testing.T
 	real *certs.Authority
@@ -49,7 +49,7 @@ func (a authority) brokerFile(host string) string {
 	return writeConfig(a.t, "broker.pem", string(issued.Key)+string(issued.Certificate))
 }
 
-// client() returns the TLS configuration of a client. The client has a certificate unless the parameter "name" is "".
+// client returns the TLS configuration of a client. The client has a certificate unless the parameter "name" is "".
 func (a authority) client(name string) *tls.Config {
 	a.t.Helper()
 	cfg := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
@@ -65,7 +65,7 @@ func (a authority) client(name string) *tls.Config {
 	return cfg
 }
 
-// listener() returns a listener with TLS. The parameter "auth" is the value of ssl.client.auth, which says whether clients
+// listener returns a listener with TLS. The parameter "auth" is the value of ssl.client.auth, which says whether clients
 // need a certificate. The rules are the value of ssl.principal.mapping.rules.
 func (a authority) listener(auth string, rules ...string) Listener {
 	a.t.Helper()

@@ -36,11 +36,11 @@ const (
 
 // helloServer answers Hello and JoinCluster requests.
 type helloServer struct {
-	// self() returns the current Hello of this broker.
+	// self returns the current Hello of this broker.
 	self func() wire.Hello
-	// asked() handles each received Hello, after the answer was sent.
+	// asked handles each received Hello, after the answer was sent.
 	asked func(context.Context, wire.Hello)
-	// register() registers another broker.
+	// register registers another broker.
 	register func(context.Context, metadata.RegisterBroker) wire.JoinedCluster
 	tls      func() *tls.Config // nil without TLS
 	optional bool               // also answer brokers without TLS
@@ -48,7 +48,7 @@ type helloServer struct {
 	slots    chan struct{}
 }
 
-// serve() answers one request on a connection whose preface was read, and closes the connection.
+// serve answers one request on a connection whose preface was read, and closes the connection.
 func (r *helloServer) serve(ctx context.Context, c net.Conn) {
 	defer func() { _ = c.Close() }() // nothing is left to send
 	select {
@@ -135,7 +135,7 @@ type helloClient struct {
 	optional bool               // also ask brokers without TLS
 }
 
-// hello() asks the broker at an address for its cluster and identity.
+// hello asks the broker at an address for its cluster and identity.
 func (a helloClient) hello(ctx context.Context, address string, self wire.Hello) (wire.Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -149,7 +149,7 @@ func (a helloClient) hello(ctx context.Context, address string, self wire.Hello)
 	return answer, nil
 }
 
-// join() asks another broker to register this broker in its cluster.
+// join asks another broker to register this broker in its cluster.
 func (a helloClient) join(ctx context.Context, address, clusterID string, registration metadata.RegisterBroker) (wire.JoinedCluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -159,7 +159,7 @@ func (a helloClient) join(ctx context.Context, address, clusterID string, regist
 	return answer, err
 }
 
-// ask() sends a frame and reads the answer.
+// ask sends a frame and reads the answer.
 func (a helloClient) ask(ctx context.Context, address string, kind wire.Kind, question wire.Message, payload []byte, answer wire.Message) error {
 	err := a.askWith(ctx, address, kind, question, payload, answer)
 	if a.optional && errors.Is(err, errNoTLS) {
@@ -244,7 +244,7 @@ func setDeadline(ctx context.Context, c net.Conn) error {
 	return c.SetDeadline(deadline)
 }
 
-// readFrame reads a frame, which stays valid until the caller calls release().
+// readFrame reads a frame, which stays valid until the caller calls release.
 func readFrame(c io.Reader) (frame wire.Frame, release func(), err error) {
 	// If c is a bufio.Reader, NewReader returns c itself, so no buffered bytes are lost.
 	frames := wire.NewFrameReader(bufio.NewReader(c), maxHelloFrame)

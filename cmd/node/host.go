@@ -5,7 +5,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// host() describes the machine and the limits of this process for operators. The limits can differ from the settings of
+// host describes the machine and the limits of this process for operators. The limits can differ from the settings of
 // the service manager.
 func (n *Node) host() wire.HostReport {
 	memory, limited := MemoryLimit()

@@ -39,7 +39,7 @@ func (n *Node) kafkaConfig() (kafka.Config, error) {
 	return cfg, cfg.Validate()
 }
 
-// number() returns the value of a key, or its default. LoadConfig has validated all values.
+// number returns the value of a key, or its default. LoadConfig has validated all values.
 func (c Config) number(key string) int64 {
 	text, set := c.Static[key]
 	if !set {
@@ -51,7 +51,7 @@ func (c Config) number(key string) int64 {
 	return v
 }
 
-// millis() returns the duration that a key sets in milliseconds, or the longest time.Duration if the value is larger.
+// millis returns the duration that a key sets in milliseconds, or the longest time.Duration if the value is larger.
 func (c Config) millis(key string) time.Duration {
 	return time.Duration(min(c.number(key), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
@@ -61,7 +61,7 @@ func (c Config) readsFromRack() bool {
 	return strings.TrimPrefix(c.Static["replica.selector.class"], metadata.SelectorPackage) == metadata.RackAwareSelector
 }
 
-// rate() returns the value of a key in bytes per second. As in Kafka, the value may have a fraction, which the result
+// rate returns the value of a key in bytes per second. As in Kafka, the value may have a fraction, which the result
 // leaves out. If the value does not fit into an int64, the result is 0, which means no limit.
 func (c Config) rate(key string) int64 {
 	text, set := c.Static[key]

@@ -41,7 +41,7 @@ func newKeyRing(cfg Config, log *slog.Logger) (*keyRing, error) {
 	return r, nil
 }
 
-// plain() converts keys to the type of package gossip.
+// plain converts keys to the type of package gossip.
 func plain(keys []wire.GossipKey) [][]byte {
 	list := make([][]byte, len(keys))
 	for i, key := range keys {
@@ -100,7 +100,7 @@ func (r *keyRing) Forget(except []string) error {
 	})
 }
 
-// change() writes new keys to the file, and then passes them to gossip.
+// change writes new keys to the file, and then passes them to gossip.
 func (r *keyRing) change(what string, to func([]wire.GossipKey) ([]wire.GossipKey, error)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type journal keeps the log of a broker. A test can read it while the broker runs.
+// journal keeps the log of a broker. A test can read it while the broker runs.
 type journal struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -36,7 +36,7 @@ func (j *journal) String() string {
 	return j.text.String()
 }
 
-// The type keyed is a broker with a key file of its own.
+// keyed is a broker with a key file of its own.
 type keyed struct {
 	*node.Node
 	disk *crashfs.FS

@@ -39,7 +39,7 @@ type leftBehind struct {
 	abandon context.CancelCauseFunc // cancels the start of the broker
 }
 
-// reason() returns the error that says why this broker must start again, or nil.
+// reason returns the error that says why this broker must start again, or nil.
 func (l *leftBehind) reason() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// listen() binds all ports. Start calls it before it changes any files, because a port may be in use.
+// listen binds all ports. Start calls it before it changes any files, because a port may be in use.
 func (n *Node) listen(ctx context.Context) error {
 	var err error
 	for _, l := range n.cfg.Listeners {
@@ -68,7 +68,7 @@ func (n *Node) orAnyPort(anyPort bool, key, address string, listen func(address 
 	if !anyPort || !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	host, _, _ := splitAddress(address) // valid, since listen() has found its port in use
+	host, _, _ := splitAddress(address) // valid, since listen has found its port in use
 	n.log.Warn("the default port is in use: listening on a free port instead", "key", key, "address", address)
 	return listen(net.JoinHostPort(host, "0"))
 }

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ulimit() returns the memory that the resource limits of this process allow, in bytes, or math.MaxInt64 without a limit.
+// ulimit returns the memory that the resource limits of this process allow, in bytes, or math.MaxInt64 without a limit.
 func ulimit() int64 {
 	bytes := int64(math.MaxInt64)
 	for _, resource := range []int{unix.RLIMIT_AS, unix.RLIMIT_DATA} {

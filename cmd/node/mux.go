@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type mux serves two protocols on a listener for clients. It recognises the protocol by the first four bytes of a connection,
+// mux serves two protocols on a listener for clients. It recognises the protocol by the first four bytes of a connection,
 // and leaves these bytes to the server of the protocol. A native client begins with wire.Magic. A Kafka client begins with the
 // length of its first request. wire.Magic would be a negative length, so no Kafka client begins with it.
 type mux struct {
@@ -58,7 +58,7 @@ func newMux(l net.Listener, listener Listener, maxOpen int, kafka, native serveC
 	}
 }
 
-// serve() accepts connections until the port is closed, or until its listener fails.
+// serve accepts connections until the port is closed, or until its listener fails.
 func (m *mux) serve() error { return m.acceptor.accept(m.route) }
 
 func (m *mux) route(socket net.Conn) {
@@ -94,7 +94,7 @@ func (m *mux) route(socket net.Conn) {
 	}
 }
 
-// peek() returns the first four bytes of a connection without removing them. If the deadline is not zero, it replaces both time
+// peek returns the first four bytes of a connection without removing them. If the deadline is not zero, it replaces both time
 // limits.
 func peek(tcp *net.TCPConn, silent, begun time.Duration, deadline time.Time) (first [4]byte, err error) {
 	raw, err := tcp.SyscallConn()

@@ -43,7 +43,7 @@ func startMux(t *testing.T, tune func(*mux)) (*mux, string) {
 	return m, l.Addr().String()
 }
 
-// The variable "misuse" is the request that the servers of startMux treat as a violation of the protocol.
+// misuse is the request that the servers of startMux treat as a violation of the protocol.
 var misuse = [4]byte{'b', 'a', 'd', '!'}
 
 func connect(t *testing.T, address string) net.Conn { return connectFrom(t, "127.0.0.1", address) }

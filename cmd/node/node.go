@@ -123,7 +123,7 @@ type Node struct {
 	offline     []savedDirectory   // directories whose disks are not mounted
 	clients     []*clientPort      // in the order of the configuration
 	users       *sasl.Users        // nil until a port needs it
-	audit       *rights.Log        // nil until auditLog() has created it
+	audit       *rights.Log        // nil until auditLog has created it
 	endAudit    context.CancelFunc // ends the audit log; nil without one
 	cluster     net.Listener
 	controllers net.Listener   // second cluster port, at the address of Kafka's controller listener, or nil
@@ -342,7 +342,7 @@ func (n *Node) serveClients(context.Context) error {
 	return nil
 }
 
-// run() starts a task of the broker. If the task returns an error, the broker has failed.
+// run starts a task of the broker. If the task returns an error, the broker has failed.
 func (n *Node) run(what string, task func() error) {
 	n.tasks.Go(func() {
 		if err := task(); err != nil {

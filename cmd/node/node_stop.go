@@ -59,7 +59,7 @@ func (n *Node) stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// half() returns a context with half of the time that is left. The early steps of Stop use this context, so that enough
+// half returns a context with half of the time that is left. The early steps of Stop use this context, so that enough
 // time remains to close the log directories.
 func half(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
@@ -79,7 +79,7 @@ func (n *Node) handOver(ctx context.Context) {
 	}
 }
 
-// disconnect() closes the links and the cluster port.
+// disconnect closes the links and the cluster port.
 func (n *Node) disconnect(ctx context.Context) error {
 	ctx, cancel := half(ctx)
 	defer cancel()
@@ -107,7 +107,7 @@ func closeDirectories(dirs []*storage.Dir) error {
 	return errors.Join(errs...)
 }
 
-// within() calls f(), but waits for it only until ctx ends, so that the process can end although a disk hangs.
+// within calls f, but waits for it only until ctx ends, so that the process can end although a disk hangs.
 func within(ctx context.Context, what string, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

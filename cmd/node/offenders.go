@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type offenders has the addresses of clients that have violated a protocol. For some time after a violation, the broker delays each
+// offenders has the addresses of clients that have violated a protocol. For some time after a violation, the broker delays each
 // new connection from such an address. Otherwise a faulty or malicious client that keeps reconnecting could take most of the
 // processor time. Open connections are not affected.
 type offenders struct {

@@ -17,7 +17,7 @@ type openPorts struct {
 	ports    []string // number and key of each port
 	remedies []string // settings that close them
 
-	// The field "guarded" is the number of ports where every client with a login or a certificate may do everything, because this
+	// guarded is the number of ports where every client with a login or a certificate may do everything, because this
 	// broker has no authorizer. These ports count as open only if other brokers have an authorizer. Otherwise the operator intends this.
 	guarded int
 
@@ -67,7 +67,7 @@ func (n *Node) warnOfMissingAuthorizer() {
 	}
 }
 
-// warnings() returns what an operator should change, in sentences.
+// warnings returns what an operator should change, in sentences.
 func (n *Node) warnings() []string {
 	warnings := append(n.conflicts.alarms(), n.exposed.warnings()...)
 	if n.lacksAuthorizer() {
@@ -154,7 +154,7 @@ func (c Config) clusterRemedies() (remedies []string) {
 // linksAreOpen reports whether programs without a certificate can connect to the cluster port.
 func (c Config) linksAreOpen() bool { return c.ClusterTLS.Cert == "" || c.ClusterTLSOptional }
 
-// warnings() returns sentences for operators, or nothing if there is nothing to warn of.
+// warnings returns sentences for operators, or nothing if there is nothing to warn of.
 func (o *openPorts) warnings() (warnings []string) {
 	if len(o.ports) > 0 {
 		warnings = append(warnings, "without authentication, any program in the network can use port "+strings.Join(o.ports, ", ")+": "+strings.Join(o.remedies, "; "))

@@ -95,7 +95,7 @@ func (r *powerRun) start(boot int) *node.Node {
 	return n
 }
 
-// abandon() stops a broker. It ignores errors, because the disk fails if the power was cut.
+// abandon stops a broker. It ignores errors, because the disk fails if the power was cut.
 func (r *powerRun) abandon(n *node.Node) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -181,7 +181,7 @@ func endOffsets(ctx context.Context, admin *kadm.Client, topic string) (kadm.Lis
 	}
 }
 
-// check() reads the whole topic and compares it with the acknowledged records.
+// check reads the whole topic and compares it with the acknowledged records.
 func (r *powerRun) check(n *node.Node) error {
 	if len(r.acked) == 0 {
 		return nil

@@ -43,7 +43,7 @@ type Recovery struct {
 	opts Options
 	dirs []*storage.Dir
 	mark savedRecovery
-	// The field "salvaged" is the path of the damaged log, or "".
+	// salvaged is the path of the damaged log, or "".
 	salvaged string
 }
 
@@ -295,7 +295,7 @@ func moveToCluster(fsys storage.FS, dirs []*storage.Dir, clusterID string) error
 	return nil
 }
 
-// keep() preserves the old log under another name. An undamaged log stays in use until it is replaced in one step.
+// keep preserves the old log under another name. An undamaged log stays in use until it is replaced in one step.
 func (r *Recovery) keep(as string) error {
 	inUse := r.logName(metadataLogDir)
 	switch r.salvaged {

@@ -26,7 +26,7 @@ func recoverOnce(disk *crashfs.FS) error {
 	return errors.Join(err, r.Close())
 }
 
-// survey() returns a Recovery that has read the directories and changed nothing.
+// survey returns a Recovery that has read the directories and changed nothing.
 func survey(t *testing.T, disk *crashfs.FS) *node.Recovery {
 	t.Helper()
 	r, err := node.PrepareRecovery([]string{"/a", "/b"}, node.Options{FS: disk})

@@ -15,8 +15,8 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// restart() starts a broker on the disk and at the cluster address of a stopped one. If the cluster was recovered without this
-// broker, the start fails with a LeftBehindError. Then restart() starts the broker again, to join the recovered cluster. The command
+// restart starts a broker on the disk and at the cluster address of a stopped one. If the cluster was recovered without this
+// broker, the start fails with a LeftBehindError. Then restart starts the broker again, to join the recovered cluster. The command
 // troupe broker does the same.
 func restart(t *testing.T, disk *crashfs.FS, address string, join ...string) *node.Node {
 	t.Helper()

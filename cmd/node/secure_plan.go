@@ -90,7 +90,7 @@ func PlanSecurity(config map[string]string, host string, authorizer bool) (Secur
 	return plan, nil
 }
 
-// add() plans a new listener with encryption and logins. Its port is the next free one after the port of the given open
+// add plans a new listener with encryption and logins. Its port is the next free one after the port of the given open
 // listener.
 func (p *SecurePlan) add(open listenerEntry, host string, present, advertised, taken []listenerEntry) error {
 	added := listenerEntry{name: string(wire.ProtocolSASLSSL)}
@@ -175,7 +175,7 @@ func isLocal(address string) bool {
 	return err == nil && wire.IsLoopback(host)
 }
 
-// authenticates() reports whether the clients of a listener need a user or a certificate.
+// authenticates reports whether the clients of a listener need a user or a certificate.
 func (n listenerNames) authenticates(listener string, config map[string]string) bool {
 	protocol, _ := n.protocol(listener) // valid, since the broker runs
 	switch protocol {
@@ -208,7 +208,7 @@ func addressOf(l listenerEntry, advertised []listenerEntry, host string) string 
 	return net.JoinHostPort(host, port)
 }
 
-// join() returns two values for the key listeners or advertised.listeners. The first has all given entries, and the second leaves out
+// join returns two values for the key listeners or advertised.listeners. The first has all given entries, and the second leaves out
 // the listeners that are open.
 func (p *SecurePlan) join(entries []listenerEntry, added ...listenerEntry) (both, closed string) {
 	var all, kept []string
@@ -222,7 +222,7 @@ func (p *SecurePlan) join(entries []listenerEntry, added ...listenerEntry) (both
 	return strings.Join(all, ","), strings.Join(kept, ",")
 }
 
-// configured() returns all entries of listeners and of advertised.listeners, also those for controllers. Each returned
+// configured returns all entries of listeners and of advertised.listeners, also those for controllers. Each returned
 // entry has a name. A single unnamed listener for clients gets the name of the only advertised address.
 func (n listenerNames) configured(config map[string]string) (listeners, advertised []listenerEntry) {
 	listeners = n.allEntries(cmp.Or(config[KeyListen], DefaultConfig().Listeners[0].Address))

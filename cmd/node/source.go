@@ -41,7 +41,7 @@ func (s source) Transactions() console.Transactions {
 	return s.n.broker.Forwarder()
 }
 
-// The type topics gives the console access to topics. It forwards requests for partitions to the brokers that lead them.
+// topics gives the console access to topics. It forwards requests for partitions to the brokers that lead them.
 type topics struct {
 	*actors.Broker
 
@@ -80,7 +80,7 @@ func (s source) DeadLetterTopic(group wire.GroupID) string {
 	return s.n.broker.DeadLetterTopic(group)
 }
 
-// kill() stops or crashes an actor on request of a client that has the chaos token.
+// kill stops or crashes an actor on request of a client that has the chaos token.
 func (n *Node) kill(actor, how string) error {
 	if !n.serving.Load() {
 		return wire.Errorf(wire.NotController, "this broker is starting or stopping")

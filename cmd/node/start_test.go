@@ -21,7 +21,7 @@ func localConfig(data ...string) node.Config {
 	return cfg
 }
 
-// founded() returns the disk of a stopped broker that has founded a cluster.
+// founded returns the disk of a stopped broker that has founded a cluster.
 func founded(t *testing.T, data ...string) *crashfs.FS {
 	t.Helper()
 	disk := crashfs.New()

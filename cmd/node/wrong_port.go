@@ -25,12 +25,12 @@ type wrongPort struct {
 // wrongPortTimeout limits the time of a connection to the wrong port.
 const wrongPortTimeout = 5 * time.Second
 
-// client() answers a native client on the cluster port. The first bytes of the connection, wire.Magic, were already read.
+// client answers a native client on the cluster port. The first bytes of the connection, wire.Magic, were already read.
 func (s *wrongPort) client(c net.Conn) {
 	refuse(c, wire.Magic[:], wire.Errorf(wire.MismatchedEndpointType, "this port is for other brokers; clients connect to %s", s.clients))
 }
 
-// broker() answers a broker whose --join list names the port for clients. Nothing was read from the connection yet.
+// broker answers a broker whose --join list names the port for clients. Nothing was read from the connection yet.
 func (s *wrongPort) broker(c net.Conn) {
 	if _, err := readPreface(c, wrongPortTimeout); err != nil {
 		_ = c.Close()
@@ -42,7 +42,7 @@ func (s *wrongPort) broker(c net.Conn) {
 	refuse(c, nil, wire.Errorf(wire.MismatchedEndpointType, "this port is for clients; use --join %s", s.brokers))
 }
 
-// refuse() reads a frame, answers it with an error, and closes the connection. The answer begins with the bytes of the parameter "opening".
+// refuse reads a frame, answers it with an error, and closes the connection. The answer begins with the bytes of the parameter "opening".
 func refuse(c net.Conn, opening []byte, why error) {
 	defer func() { _ = c.Close() }()                                        // an error after the answer does not matter
 	if err := c.SetDeadline(time.Now().Add(wrongPortTimeout)); err != nil { //nolint:forbidigo // a socket deadline needs the real time
@@ -59,7 +59,7 @@ func refuse(c net.Conn, opening []byte, why error) {
 // httpPrefaces are the first bytes of requests by browsers and Prometheus.
 var httpPrefaces = [][4]byte{{'G', 'E', 'T', ' '}, {'H', 'E', 'A', 'D'}, {'P', 'O', 'S', 'T'}}
 
-// browser() returns a function that answers HTTP requests. The parameter "preface" has the bytes that were already read from the connection.
+// browser returns a function that answers HTTP requests. The parameter "preface" has the bytes that were already read from the connection.
 func (s *wrongPort) browser(preface []byte) func(net.Conn) {
 	text := "This port of the broker does not speak HTTP. "
 	if s.admin == AdminOff {

@@ -88,7 +88,7 @@ func expectToWait(t *testing.T, cfg node.Config, opts node.Options, said <-chan 
 	}
 }
 
-// The type reasons is the log handler of a broker that waits for a cluster. Once the broker logs a reason that contains
+// reasons is the log handler of a broker that waits for a cluster. Once the broker logs a reason that contains
 // reasons.want, the handler closes reasons.said.
 type reasons struct {
 	slog.Handler

@@ -16,14 +16,14 @@ import (
 	"strings"
 )
 
-// The type file is a file that an archive contains.
+// file is a file that an archive contains.
 type file struct {
 	name    string // path in the archive, with slashes
 	content []byte
 	mode    fs.FileMode
 }
 
-// archives() writes an archive for each platform.
+// archives writes an archive for each platform.
 func (r *release) archives(context.Context) error {
 	shared, err := readTree(r.share())
 	if err != nil {
@@ -54,7 +54,7 @@ func (r *release) archives(context.Context) error {
 	return nil
 }
 
-// container() writes the directory from which "docker build" creates the container image. It moves the programs for Linux
+// container writes the directory from which "docker build" creates the container image. It moves the programs for Linux
 // into this directory. So all other steps that need these programs must run earlier.
 func (r *release) container(context.Context) error {
 	directory := filepath.Join(r.out, "container")
@@ -79,7 +79,7 @@ func (r *release) container(context.Context) error {
 	return nil
 }
 
-// chart() writes the Helm chart with the version of the release.
+// chart writes the Helm chart with the version of the release.
 func (r *release) chart(context.Context) error {
 	files, err := readTree("cmd/release/helm/troupe")
 	if err != nil {
@@ -96,7 +96,7 @@ func (r *release) chart(context.Context) error {
 // sums is the name of the file with the checksums.
 const sums = "SHA256SUMS"
 
-// checksums() writes the file that "sha256sum --check SHA256SUMS" reads.
+// checksums writes the file that "sha256sum --check SHA256SUMS" reads.
 func (r *release) checksums(context.Context) error {
 	entries, err := os.ReadDir(r.out)
 	if err != nil {

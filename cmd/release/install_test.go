@@ -104,7 +104,7 @@ func appendTo(t *testing.T, path, text string) {
 	}
 }
 
-// command() runs a program and returns what it writes to stdout.
+// command runs a program and returns what it writes to stdout.
 func command(t *testing.T, stdin, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...) //nolint:noctx // the clean-up runs commands after t.Context() has ended
@@ -117,7 +117,7 @@ func command(t *testing.T, stdin, name string, args ...string) string {
 	return string(out)
 }
 
-// The type unit is a broker that runs with the settings of the installed systemd unit.
+// unit is a broker that runs with the settings of the installed systemd unit.
 type unit struct {
 	cmd     *exec.Cmd
 	log     bytes.Buffer
@@ -170,7 +170,7 @@ func startUnit(t *testing.T) *unit {
 	return u
 }
 
-// stop() stops the broker as systemd would stop it.
+// stop stops the broker as systemd would stop it.
 func (u *unit) stop(t *testing.T) {
 	t.Helper()
 	begun := time.Now()

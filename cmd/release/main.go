@@ -10,7 +10,7 @@
 //	troupe-1.2.0.tgz                       Helm chart
 //	SHA256SUMS                             checksums of the files
 //
-// It must run in the root of the repository. Start reading at build().
+// It must run in the root of the repository. Start reading at build.
 package main
 
 import (
@@ -53,7 +53,7 @@ func main() {
 	}
 }
 
-// The type release has the options with which this command builds a release.
+// release has the options with which this command builds a release.
 type release struct {
 	version   string   // with a leading v, as in the tags of Go modules
 	platforms []string // GOOS/GOARCH
@@ -61,7 +61,7 @@ type release struct {
 	staging   string   // directory of the files that go into several results
 }
 
-// number() returns the version without the leading v, as packages need it.
+// number returns the version without the leading v, as packages need it.
 func (r *release) number() string { return strings.TrimPrefix(r.version, "v") }
 
 var validVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+([-+][0-9A-Za-z.+-]+)?$`)
@@ -107,7 +107,7 @@ func (r *release) removeOld() error {
 	return os.RemoveAll(r.out)
 }
 
-// program() returns the path of the program for a platform.
+// program returns the path of the program for a platform.
 func (r *release) program(platform string) string {
 	name := "troupe"
 	if strings.HasPrefix(platform, "windows/") {
@@ -116,7 +116,7 @@ func (r *release) program(platform string) string {
 	return filepath.Join(r.staging, filepath.FromSlash(platform), name)
 }
 
-// compile() builds the program troupe for a platform. With CGO_ENABLED=0, the program needs no C library and runs on every
+// compile builds the program troupe for a platform. With CGO_ENABLED=0, the program needs no C library and runs on every
 // Linux.
 func (r *release) compile(ctx context.Context, platform string) error {
 	system, arch, found := strings.Cut(platform, "/")
@@ -141,7 +141,7 @@ func (r *release) compile(ctx context.Context, platform string) error {
 	return nil
 }
 
-// documents() writes the man pages and the scripts for shell completion.
+// documents writes the man pages and the scripts for shell completion.
 func (r *release) documents(ctx context.Context) error {
 	host := runtime.GOOS + "/" + runtime.GOARCH
 	if !slices.Contains(r.platforms, host) {
@@ -168,10 +168,10 @@ func (r *release) documents(ctx context.Context) error {
 	return nil
 }
 
-// share() returns the directory of the files that are the same for all platforms.
+// share returns the directory of the files that are the same for all platforms.
 func (r *release) share() string { return filepath.Join(r.staging, "share") }
 
-// packages() builds the packages for the package managers of Linux.
+// packages builds the packages for the package managers of Linux.
 func (r *release) packages(ctx context.Context) error {
 	if err := compressPages(filepath.Join(r.share(), "man"), filepath.Join(r.staging, "pages")); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (r *release) packages(ctx context.Context) error {
 	return nil
 }
 
-// run() runs a command with additional variables in its environment. It shows what the command prints.
+// run runs a command with additional variables in its environment. It shows what the command prints.
 func run(command *exec.Cmd, environ ...string) error {
 	command.Env = append(os.Environ(), environ...)
 	command.Stdout, command.Stderr = os.Stderr, os.Stderr

@@ -285,7 +285,7 @@ func aclTexts(acls []client.ACL) []string {
 	return texts
 }
 
-// matchingACLs returns those ACLs of a user that have the given permission (allow or deny) and are accepted by matches().
+// matchingACLs returns those ACLs of a user that have the given permission (allow or deny) and are accepted by matches.
 func matchingACLs(ctx context.Context, bootstrap string, principal wire.Principal, permission wire.Permission, matches func(client.ACL) bool) ([]client.ACL, error) {
 	filter := client.EveryACL
 	filter.Principal, filter.Permission = &principal, permission

@@ -29,7 +29,7 @@ func (f *resourceFlags) add(cmd *cobra.Command, bootstrap *string) {
 	completeFlagWith(cmd, "transactional-id", ofFlag(completeTransactions(bootstrap)))
 }
 
-// patterns() returns an ACL for each resource that the flags name. Only the resource is set in these ACLs.
+// patterns returns an ACL for each resource that the flags name. Only the resource is set in these ACLs.
 func (f *resourceFlags) patterns() (patterns []client.ACL, err error) {
 	var topics []string
 	for _, list := range f.topics {
@@ -59,7 +59,7 @@ func (f *resourceFlags) patterns() (patterns []client.ACL, err error) {
 	return patterns, nil
 }
 
-// required() does the same as patterns(), but returns an error if the flags name no resource.
+// required does the same as patterns, but returns an error if the flags name no resource.
 func (f *resourceFlags) required() ([]client.ACL, error) {
 	patterns, err := f.patterns()
 	if err == nil && len(patterns) == 0 {

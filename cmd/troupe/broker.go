@@ -218,7 +218,7 @@ func newLogger(w io.Writer, format, level string) (log brokerLog, err error) {
 // requests of other clients.
 const ballastBytes = 32 << 20
 
-// serve() runs a broker until a signal cancels ctx, or until the broker ends by itself. It starts the broker again to
+// serve runs a broker until a signal cancels ctx, or until the broker ends by itself. It starts the broker again to
 // join another cluster (node.YieldedError, node.LeftBehindError), to use a disk that is mounted again
 // (node.DirectoryBackError), or to copy the metadata of its cluster (node.ErrOutdatedMetadata).
 func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {

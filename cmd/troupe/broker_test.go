@@ -62,7 +62,7 @@ func startBrokerWith(t *testing.T, environ []string, dir string, args ...string)
 	return b
 }
 
-// stop() sends a signal and checks that the broker exits with 0. It returns what the broker wrote to stdout after the ready
+// stop sends a signal and checks that the broker exits with 0. It returns what the broker wrote to stdout after the ready
 // line.
 func (b *runningBroker) stop(t *testing.T, sig syscall.Signal) string {
 	t.Helper()
@@ -77,7 +77,7 @@ func (b *runningBroker) stop(t *testing.T, sig syscall.Signal) string {
 	return string(rest)
 }
 
-// get() sends a request to the admin port.
+// get sends a request to the admin port.
 func (b *runningBroker) get(t *testing.T, path string) (int, string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.ready["admin"]+path, nil)

@@ -165,7 +165,7 @@ func (f *chaosFlags) injectFaults(ctx context.Context, std streams) (*chaos.Resu
 	return result, nil
 }
 
-// show() writes the result. It removes the directories if the run was valid, unless --keep is set.
+// show writes the result. It removes the directories if the run was valid, unless --keep is set.
 func (f *chaosFlags) show(result *chaos.Result, std streams) error {
 	build := readBuildInfo()
 	if f.asJSON {
@@ -185,7 +185,7 @@ func (f *chaosFlags) show(result *chaos.Result, std streams) error {
 	return f.tidy(f.keep || result.Verdict != history.Valid, std)
 }
 
-// tidy() removes the directories, or says where they are.
+// tidy removes the directories, or says where they are.
 func (f *chaosFlags) tidy(keep bool, std streams) error {
 	if keep {
 		fmt.Fprintf(std.err, "the brokers' directories and logs are in %s\n", f.cfg.Dir)

@@ -20,7 +20,7 @@ import (
 // reportFlags has the file for the report of a chaos run, and the command line with which the run began.
 type reportFlags struct {
 	file  string
-	given []string // command and changed flags, as words for a shell. Flags that repeat() adds, or that only change the output, are left out
+	given []string // command and changed flags, as words for a shell. Flags that repeat adds, or that only change the output, are left out
 }
 
 func (r *reportFlags) add(cmd *cobra.Command) {
@@ -46,7 +46,7 @@ func changedFlags(set *pflag.FlagSet, except ...string) (words []string) {
 	return words
 }
 
-// check() tests before the run whether the report can be written.
+// check tests before the run whether the report can be written.
 func (r *reportFlags) check() error {
 	if r.file == "" {
 		return nil
@@ -61,7 +61,7 @@ func (r *reportFlags) check() error {
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }
 
-// repeat() returns the command line that repeats a run. With --resume, a run is split into parts, which are called sittings.
+// repeat returns the command line that repeats a run. With --resume, a run is split into parts, which are called sittings.
 // The command line then repeats only the current sitting.
 func (f *chaosFlags) repeat() string {
 	words := slices.Concat(f.cfg.Environment, f.report.given, []string{"--duration", f.cfg.Duration.String(), "--seed", fmt.Sprint(f.cfg.Seed)})

@@ -52,7 +52,7 @@ func loadProgress(file string) (*chaosProgress, error) {
 	return p, nil
 }
 
-// done() returns the duration of all valid sittings.
+// done returns the duration of all valid sittings.
 func (p *chaosProgress) done() (total time.Duration) {
 	for _, s := range p.Sittings {
 		if s.Verdict == history.Valid {
@@ -62,12 +62,12 @@ func (p *chaosProgress) done() (total time.Duration) {
 	return total
 }
 
-// covers() reports whether the valid sittings together are as long as the whole run.
+// covers reports whether the valid sittings together are as long as the whole run.
 func (p *chaosProgress) covers(whole time.Duration) bool {
 	return len(p.Sittings) > 0 && p.done() >= whole.Round(time.Second)-time.Second
 }
 
-// violation() returns an error if a sitting was invalid. Valid sittings after it cannot make the run valid.
+// violation returns an error if a sitting was invalid. Valid sittings after it cannot make the run valid.
 func (p *chaosProgress) violation() error {
 	for i, s := range p.Sittings {
 		if s.Verdict == history.Invalid {
@@ -77,7 +77,7 @@ func (p *chaosProgress) violation() error {
 	return nil
 }
 
-// next() returns the configuration of the next sitting.
+// next returns the configuration of the next sitting.
 func (p *chaosProgress) next(cfg chaos.Config) chaos.Config {
 	if len(p.Sittings) == 0 {
 		p.Seed, p.Faults, p.Rounds = cfg.Seed, cfg.Faults, cfg.Skip
@@ -89,7 +89,7 @@ func (p *chaosProgress) next(cfg chaos.Config) chaos.Config {
 	return cfg
 }
 
-// add() saves the result of a sitting.
+// add saves the result of a sitting.
 func (p *chaosProgress) add(r *chaos.Result) error {
 	p.Rounds += r.Rounds
 	p.Sittings = append(p.Sittings, chaosSitting{r.Verdict, r.Duration, r.Faults, r.FaultsEffective, r.Acked})
@@ -104,7 +104,7 @@ func (p *chaosProgress) add(r *chaos.Result) error {
 	return os.Rename(next, p.file)
 }
 
-// resume() runs sittings until their total duration has reached the duration of the whole run. It stops early if the verdict of a
+// resume runs sittings until their total duration has reached the duration of the whole run. It stops early if the verdict of a
 // sitting is not valid.
 func (f *chaosFlags) resume(ctx context.Context, std streams) error {
 	if len(f.cfg.Running.Admin) > 0 || f.cfg.External.Command != "" {

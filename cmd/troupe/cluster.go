@@ -199,9 +199,9 @@ a rack. Warnings change neither the exit code nor what --wait waits for.`,
 
 func survivesFailure(h *client.Health) bool { return h.Healthy && h.MayLose > 0 }
 
-// askHealth returns the health of the cluster. If the function enough() is nil, askHealth asks once, and the second result
-// says whether the cluster is healthy. Otherwise askHealth repeats the request until enough() returns true or the timeout has
-// passed. The second result is then the last result of enough().
+// askHealth returns the health of the cluster. If the function enough is nil, askHealth asks once, and the second result
+// says whether the cluster is healthy. Otherwise askHealth repeats the request until enough returns true or the timeout has
+// passed. The second result is then the last result of enough.
 func askHealth(ctx context.Context, std streams, c *client.Client, enough func(*client.Health) bool, timeout time.Duration) (client.Health, bool, error) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

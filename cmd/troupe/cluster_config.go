@@ -89,7 +89,7 @@ func (t *configTarget) String() string {
 	return "all brokers"
 }
 
-// flags() returns the flags that select the target, each with a space before it.
+// flags returns the flags that select the target, each with a space before it.
 func (t *configTarget) flags() (flags string) {
 	if t.topic+t.group+t.broker != "" {
 		flags = " --" + t.String()
@@ -100,7 +100,7 @@ func (t *configTarget) flags() (flags string) {
 	return flags
 }
 
-// source() returns the origin of a value that is set for the target. For a topic, it is SourceDynamicTopic.
+// source returns the origin of a value that is set for the target. For a topic, it is SourceDynamicTopic.
 func (t *configTarget) source() client.ConfigSource {
 	switch {
 	case t.logLevels:
@@ -163,7 +163,7 @@ func onlineBrokers(ctx context.Context, c *client.Client) (ids []string, err err
 	return ids, err
 }
 
-// settings() returns the settings of the target, sorted by key. If one of several brokers does not answer, settings() prints a note.
+// settings returns the settings of the target, sorted by key. If one of several brokers does not answer, settings prints a note.
 func (t *configTarget) settings(ctx context.Context, c *client.Client) ([]settingJSON, error) {
 	resources, err := t.resourcesToDescribe(ctx, c)
 	if err != nil {
@@ -211,7 +211,7 @@ func nameOf(resource client.ConfigResource) string {
 	}
 }
 
-// selected() asks the brokers for the settings with the given keys, or for all settings if there are no keys. A key can end
+// selected asks the brokers for the settings with the given keys, or for all settings if there are no keys. A key can end
 // with a star, as in log.*. A key that selects nothing is an error.
 func (t *configTarget) selected(ctx context.Context, bootstrap string, keys []string) (selected []settingJSON, err error) {
 	if err := t.check(); err != nil {
@@ -252,7 +252,7 @@ func (t *configTarget) selected(ctx context.Context, bootstrap string, keys []st
 	return selected, nil
 }
 
-// completeSettings sets up the shell completion of a command's arguments. It offers the key of each setting for which wanted() returns
+// completeSettings sets up the shell completion of a command's arguments. It offers the key of each setting for which wanted returns
 // true, followed by the suffix.
 func (t *configTarget) completeSettings(cmd *cobra.Command, bootstrap *string, suffix string, wanted func(*settingJSON) bool) {
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -308,7 +308,7 @@ explains the origins and effects.`,
 	return cmd
 }
 
-// hint() returns the next step after an error about the target.
+// hint returns the next step after an error about the target.
 func (t *configTarget) hint(err error) string {
 	switch {
 	case t.topic != "":

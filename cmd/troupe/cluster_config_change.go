@@ -92,7 +92,7 @@ the next origin applies. "troupe cluster config describe KEY" shows the values o
 	return cmd
 }
 
-// run() validates the changes, asks for confirmation, applies the changes, and writes a line for each of them.
+// run validates the changes, asks for confirmation, applies the changes, and writes a line for each of them.
 func (f *configChange) run(cmd *cobra.Command, std streams, bootstrap string, changes []client.ConfigChange) error {
 	if err := f.target.check(); err != nil {
 		return err
@@ -142,7 +142,7 @@ func brokersNamed(ids []int32) string {
 	return "brokers " + listIDs(ids)
 }
 
-// describe() returns lines such as "retention.ms of topic orders: 1000 -> 2000". If brokers have different values of a
+// describe returns lines such as "retention.ms of topic orders: 1000 -> 2000". If brokers have different values of a
 // key, each value has a line.
 func (f *configChange) describe(settings []settingJSON, changes []client.ConfigChange) (lines []string, err error) {
 	source := f.target.source()

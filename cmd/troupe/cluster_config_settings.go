@@ -122,7 +122,7 @@ func mergeBrokers(brokers []brokerSettings) (merged []settingJSON) {
 	return merged
 }
 
-// precedence() returns the rank of an origin, from 1. If several origins have a value, the value of the lowest rank is in
+// precedence returns the rank of an origin, from 1. If several origins have a value, the value of the lowest rank is in
 // force. The rank of most origins is their number in Kafka's protocol.
 func precedence(source client.ConfigSource) client.ConfigSource {
 	if source == wire.SourceDynamicGroup || source == wire.SourceDynamicBrokerLogger {
@@ -136,7 +136,7 @@ func (s *settingJSON) isSetIn(source client.ConfigSource) bool {
 	return slices.ContainsFunc(s.sources, func(v wire.ConfigSynonym) bool { return v.Name == s.Key && v.Source == source })
 }
 
-// after() returns the value that is in force after a change in one source. The change sets the value, or removes it if
+// after returns the value that is in force after a change in one source. The change sets the value, or removes it if
 // value is nil.
 func (s *settingJSON) after(source client.ConfigSource, value *string) *string {
 	for _, v := range s.sources {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// kill() ends a broker with SIGKILL.
+// kill ends a broker with SIGKILL.
 func (b *runningBroker) kill(t *testing.T) {
 	t.Helper()
 	if err := b.cmd.Process.Kill(); err != nil {

@@ -32,7 +32,7 @@ const (
 	closedFile      = "closed.properties"
 )
 
-// The type securing is one run of "troupe cluster secure".
+// securing is one run of "troupe cluster secure".
 type securing struct {
 	dir     string // where the files are written
 	install string // directory on each broker's machine, into which the directory of this broker is copied
@@ -235,12 +235,12 @@ func (s *securing) planFor(b *securedBroker) (err error) {
 	return nil
 }
 
-// any() reports whether a condition is true for at least one of the brokers.
+// any reports whether a condition is true for at least one of the brokers.
 func (s *securing) any(condition func(*securedBroker) bool) bool {
 	return slices.ContainsFunc(s.brokers, func(b securedBroker) bool { return condition(&b) })
 }
 
-// done() reports whether "troupe cluster secure" has nothing left to do on any broker.
+// done reports whether "troupe cluster secure" has nothing left to do on any broker.
 func (s *securing) done() bool {
 	return !s.any(func(b *securedBroker) bool { return !b.plan.Done(true) })
 }

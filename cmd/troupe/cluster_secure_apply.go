@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type rollout restarts brokers one after the other with the settings of one step.
+// rollout restarts brokers one after the other with the settings of one step.
 type rollout struct {
 	command string // restarts one broker; the shell runs it
 	closing bool   // whether this is the step that closes the open ports
@@ -27,7 +27,7 @@ type rollout struct {
 	yes     bool
 }
 
-// run() restarts the brokers that do not have the settings of the step yet.
+// run restarts the brokers that do not have the settings of the step yet.
 func (r *rollout) run(cmd *cobra.Command, std streams, bootstrap string, s *securing) error {
 	var left []*securedBroker
 	var names []string
@@ -139,7 +139,7 @@ func firstReason(h *client.Health) string {
 	return strings.TrimSuffix(cmp.Or(slices.Concat(h.Reasons, []string{"the cluster does not survive the failure of a broker"})...), ".")
 }
 
-// await() waits until the cluster is healthy. If the parameter "survives" is true, the cluster must also be able to survive the
+// await waits until the cluster is healthy. If the parameter "survives" is true, the cluster must also be able to survive the
 // failure of any one broker.
 func (r *rollout) await(ctx context.Context, std streams, c *client.Client, survives bool) error {
 	enough := func(h *client.Health) bool { return h.Healthy }
@@ -156,7 +156,7 @@ func (r *rollout) await(ctx context.Context, std streams, c *client.Client, surv
 	return nil
 }
 
-// restart() runs the command for one broker, and waits until the broker has registered again with its new listeners.
+// restart runs the command for one broker, and waits until the broker has registered again with its new listeners.
 func (r *rollout) restart(ctx context.Context, std streams, c *client.Client, s *securing, b *securedBroker) error {
 	dir, err := filepath.Abs(s.directory(b))
 	if err != nil {
@@ -204,7 +204,7 @@ func (r *rollout) restart(ctx context.Context, std streams, c *client.Client, s 
 	}
 }
 
-// check() returns an error if a restarted broker does not have the settings of the step.
+// check returns an error if a restarted broker does not have the settings of the step.
 func (r *rollout) check(s *securing, now *securedBroker) error {
 	if err := s.planFor(now); err != nil || now.plan.Done(r.closing) {
 		return err

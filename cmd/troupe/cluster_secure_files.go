@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// directory() returns the directory with the files of a broker. Its name is broker-ID, or broker-HOST if the broker had
+// directory returns the directory with the files of a broker. Its name is broker-ID, or broker-HOST if the broker had
 // no id yet (--add-broker).
 func (s *securing) directory(b *securedBroker) string {
 	byID, byHost := filepath.Join(s.dir, fmt.Sprintf("broker-%d", b.ID)), filepath.Join(s.dir, "broker-"+b.Host)
@@ -33,12 +33,12 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// installed() returns the path that a file from the directory of a broker has on the machine of the broker.
+// installed returns the path that a file from the directory of a broker has on the machine of the broker.
 func (s *securing) installed(b *securedBroker, file string) string {
 	return filepath.ToSlash(filepath.Join(s.install, filepath.Base(s.directory(b)), file))
 }
 
-// create() writes the files that are missing. It also creates the user, unless the clients log in already. It returns
+// create writes the files that are missing. It also creates the user, unless the clients log in already. It returns
 // "created" for a new user, "exists" if the user existed already, or "" if no user is needed.
 func (s *securing) create(ctx context.Context, c *client.Client) (created string, err error) {
 	if s.ownUsers {
@@ -92,7 +92,7 @@ func (s *securing) checkSuperUser(ctx context.Context, c *client.Client) error {
 	return explain(err, "")
 }
 
-// authority() returns the certificate authority that an earlier run has created, or a new one. The certificates of all
+// authority returns the certificate authority that an earlier run has created, or a new one. The certificates of all
 // brokers need the same authority.
 func (s *securing) authority() (*certs.Authority, error) {
 	certificate, private := filepath.Join(s.dir, authorityFile), filepath.Join(s.dir, authorityKeyFile)
@@ -157,7 +157,7 @@ func (s *securing) createBroker(b *securedBroker, authority *certs.Authority, go
 	return s.writeDirectory(b, files)
 }
 
-// certify() returns files with a new certificate for a broker.
+// certify returns files with a new certificate for a broker.
 func (s *securing) certify(b *securedBroker, authority *certs.Authority) ([]certs.File, error) {
 	issued, err := authority.Issue(certs.Request{Name: filepath.Base(s.directory(b)), Hosts: b.hosts}, s.now)
 	return []certs.File{
@@ -259,7 +259,7 @@ func (s *securing) superUsers(b *securedBroker) string {
 	}
 }
 
-// properties() returns a file with settings. It begins with an empty line, because the operator appends the file to a
+// properties returns a file with settings. It begins with an empty line, because the operator appends the file to a
 // configuration file.
 func properties(comment string, settings ...string) []byte {
 	var text strings.Builder

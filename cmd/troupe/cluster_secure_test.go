@@ -119,7 +119,7 @@ func (c *openCluster) start(i int) {
 	}
 }
 
-// restarts() returns a command for "cluster secure --apply". Through two named pipes, the command asks the test to
+// restarts returns a command for "cluster secure --apply". Through two named pipes, the command asks the test to
 // append the settings to the configuration file of a broker, and to restart this broker.
 func (c *openCluster) restarts() string {
 	c.t.Helper()
@@ -180,7 +180,7 @@ func (c *openCluster) restart(request []string) error {
 	return err
 }
 
-// The type writer sends records until it is stopped. Every record must be acknowledged.
+// writer sends records until it is stopped. Every record must be acknowledged.
 type writer struct {
 	name   string
 	client *kgo.Client
@@ -225,7 +225,7 @@ func (w *writer) end() {
 	w.client.Close()
 }
 
-// login() returns the options with which franz-go logs in as the given user. It reads the addresses and the certificate authorities from
+// login returns the options with which franz-go logs in as the given user. It reads the addresses and the certificate authorities from
 // a configuration file for Kafka's command line tools.
 func login(t *testing.T, file string, user scram.Auth) []kgo.Opt {
 	t.Helper()
@@ -252,7 +252,7 @@ func login(t *testing.T, file string, user scram.Auth) []kgo.Opt {
 	}
 }
 
-// The type reader is a member of a consumer group that reads until it is stopped.
+// reader is a member of a consumer group that reads until it is stopped.
 type reader struct {
 	client *kgo.Client
 	stop   context.CancelFunc
@@ -296,7 +296,7 @@ func startReader(t *testing.T, options ...kgo.Opt) *reader {
 	return r
 }
 
-// end() commits the offsets of the records that were read, and leaves the group.
+// end commits the offsets of the records that were read, and leaves the group.
 func (r *reader) end(t *testing.T) {
 	t.Helper()
 	r.stop()
@@ -430,7 +430,7 @@ func TestClusterSecureStopsAtFailureAndContinues(t *testing.T) {
 	expect(exitDone, "     2  "+host)
 }
 
-// join() starts another broker, with the files that "cluster secure --add-broker" has written.
+// join starts another broker, with the files that "cluster secure --add-broker" has written.
 func (c *openCluster) join(host, dir string) {
 	c.t.Helper()
 	first, err := os.ReadFile(c.file(0))
@@ -453,7 +453,7 @@ func (c *openCluster) join(host, dir string) {
 	c.start(1)
 }
 
-// The type forgetful is a broker that changes its users, but answers each change with REQUEST_TIMED_OUT.
+// forgetful is a broker that changes its users, but answers each change with REQUEST_TIMED_OUT.
 type forgetful struct{ *nativetest.Broker }
 
 func (b forgetful) AlterCredentials(ctx context.Context, users []wire.AlterCredentials) []error {

@@ -40,7 +40,7 @@ func fromJSON[T any](t *testing.T, text string) (value T) {
 	return value
 }
 
-// fields() returns the field names of a JSON object, sorted.
+// fields returns the field names of a JSON object, sorted.
 func fields(t *testing.T, text string) []string {
 	t.Helper()
 	return slices.Sorted(maps.Keys(fromJSON[map[string]json.RawMessage](t, text)))

@@ -79,7 +79,7 @@ func completeAllGroups(bootstrap *string) cobra.CompletionFunc {
 	})
 }
 
-// completeGroupsOf completes arguments with the names of the groups that list() returns.
+// completeGroupsOf completes arguments with the names of the groups that list returns.
 func completeGroupsOf(bootstrap *string, arguments int,
 	list func(ctx context.Context, c *client.Client, states ...string) ([]client.ListedGroup, error),
 ) cobra.CompletionFunc {
@@ -92,7 +92,7 @@ func completeGroupsOf(bootstrap *string, arguments int,
 	})
 }
 
-// completeNames completes arguments with the names that list() returns. It leaves out names that are already arguments.
+// completeNames completes arguments with the names that list returns. It leaves out names that are already arguments.
 func completeNames(bootstrap *string, arguments int, list func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		if arguments != anyNumber && len(args) >= arguments {
@@ -103,7 +103,7 @@ func completeNames(bootstrap *string, arguments int, list func(context.Context, 
 	}
 }
 
-// completions() returns the names from list() that begin with the typed text. It leaves out names with line breaks or
+// completions returns the names from list that begin with the typed text. It leaves out names with line breaks or
 // control characters, because a shell could not use them as one word. Without a connection to the cluster it returns no names.
 func completions(cmd *cobra.Command, bootstrap, typed string, list func(context.Context, *client.Client) ([]string, error)) ([]cobra.Completion, cobra.ShellCompDirective) {
 	var found []cobra.Completion

@@ -19,7 +19,7 @@ func yesFlag(set *pflag.FlagSet, yes *bool) {
 	set.BoolVar(yes, "yes", false, "do not ask for confirmation")
 }
 
-// confirm() asks for confirmation at the terminal, unless the parameter "yes" is true. Without a terminal it returns an
+// confirm asks for confirmation at the terminal, unless the parameter "yes" is true. Without a terminal it returns an
 // error that names --yes.
 func confirm(ctx context.Context, std streams, yes bool, what string) error {
 	if yes {
@@ -41,7 +41,7 @@ func confirm(ctx context.Context, std streams, yes bool, what string) error {
 	return errors.New("nothing was done")
 }
 
-// waitForUser returns the line that read() reads from the terminal. If ctx or the input ends first, the error is errInterrupted.
+// waitForUser returns the line that read reads from the terminal. If ctx or the input ends first, the error is errInterrupted.
 func waitForUser(ctx context.Context, std streams, read func() (string, error)) (string, error) {
 	answers := make(chan string, 1)
 	go func() { // a read of a terminal cannot be interrupted, so the goroutine may remain until the process ends
@@ -71,7 +71,7 @@ func requireTerminal(std streams, yes bool, what string) error {
 	return usagef("there is no terminal to ask for confirmation: give --yes. %s", what)
 }
 
-// The type confirmation contains the flags of a command that asks for confirmation only at a terminal. Without a terminal, the command
+// confirmation contains the flags of a command that asks for confirmation only at a terminal. Without a terminal, the command
 // by default runs without confirmation, because scripts that use the command without --yes must continue to work.
 type confirmation struct {
 	yes    bool
@@ -85,7 +85,7 @@ func confirmationFlags(set *pflag.FlagSet, c *confirmation) {
 	set.BoolVar(&c.always, "confirm", always, "require --yes in scripts too (TROUPE_CONFIRM)")
 }
 
-// ask() asks for confirmation at a terminal. Without a terminal, it returns an error if --confirm is set and --yes is
+// ask asks for confirmation at a terminal. Without a terminal, it returns an error if --confirm is set and --yes is
 // missing.
 func (c *confirmation) ask(ctx context.Context, std streams, what string) error {
 	if !c.always && (!isTerminal(std.in) || !isTerminal(std.err)) {

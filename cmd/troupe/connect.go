@@ -45,7 +45,7 @@ func hideBootstrap(cmd *cobra.Command) {
 	cmd.Flags().AddFlagSet(set)
 }
 
-// connect() returns a client after one of the addresses has accepted a test connection. Without this test, a wrong address would
+// connect returns a client after one of the addresses has accepted a test connection. Without this test, a wrong address would
 // look like a slow cluster, because the client retries forever.
 func connect(ctx context.Context, bootstrap string) (*client.Client, error) {
 	return connectWith(ctx, bootstrap, client.Config{})
@@ -158,7 +158,7 @@ func notesWriter(ctx context.Context) io.Writer {
 	return io.Discard
 }
 
-// note() writes a line for the user that is neither a result nor an error.
+// note writes a line for the user that is neither a result nor an error.
 func note(ctx context.Context, format string, args ...any) {
 	_, _ = fmt.Fprintf(notesWriter(ctx), "troupe: %s\n", printable(fmt.Sprintf(format, args...))) // ignore errors of the terminal
 }
@@ -194,7 +194,7 @@ func parseBootstrap(bootstrap string) ([]string, error) {
 	return addresses, nil
 }
 
-// explain() adds a hint to an error of the cluster. For a time-out, the text says that there was no answer within adminTimeout, and asks
+// explain adds a hint to an error of the cluster. For a time-out, the text says that there was no answer within adminTimeout, and asks
 // the user to check the brokers.
 func explain(err error, hint string) error {
 	switch {

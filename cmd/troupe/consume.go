@@ -113,7 +113,7 @@ func newConsume(std streams) *cobra.Command {
 	return cmd
 }
 
-// add() adds the flags to the command.
+// add adds the flags to the command.
 func (f *consumeFlags) add(cmd *cobra.Command) {
 	set := cmd.Flags()
 	bootstrapFlag(set, &f.bootstrap)
@@ -158,7 +158,7 @@ func (c *consumption) runAndReport(ctx context.Context, std streams, run func(co
 	return explain(err, hintFor(err, c.topic))
 }
 
-// writer() returns the function that formats a record.
+// writer returns the function that formats a record.
 func (f *consumeFlags) writer() (recordWriter, error) {
 	switch {
 	case f.json && f.format != "":
@@ -175,7 +175,7 @@ func (f *consumeFlags) writer() (recordWriter, error) {
 	return writeValue, nil
 }
 
-// The type consumption is one run of troupe consume.
+// consumption is one run of troupe consume.
 type consumption struct {
 	client          *client.Client
 	topic           string
@@ -192,7 +192,7 @@ type consumption struct {
 	pending map[int32]wire.Offset // end offsets of the partitions that the run has not read to their end
 	line    []byte
 
-	mu     sync.Mutex      // guards consumption.failed and consumption.pending while plan() requests the end offsets
+	mu     sync.Mutex      // guards consumption.failed and consumption.pending while plan requests the end offsets
 	failed map[int32]error // errors of partitions that could not be read to their end
 }
 
@@ -203,7 +203,7 @@ const (
 	brokerTimeout = 30 * time.Second
 )
 
-// fail() stores the error of a partition. The consumer then stops waiting for records of this partition.
+// fail stores the error of a partition. The consumer then stops waiting for records of this partition.
 func (c *consumption) fail(partition int32, err error) {
 	if hint := hintFor(err, c.topic); hint != "" {
 		err = fmt.Errorf("%w; %s", err, hint)
@@ -214,7 +214,7 @@ func (c *consumption) fail(partition int32, err error) {
 	delete(c.pending, partition)
 }
 
-// failLasting calls fail() for each partition that has been unreadable for leaderTimeout or brokerTimeout.
+// failLasting calls fail for each partition that has been unreadable for leaderTimeout or brokerTimeout.
 func (c *consumption) failLasting() {
 	for partition := range c.pending {
 		lasting, err := c.problems.failure(c.topic, partition)
@@ -224,7 +224,7 @@ func (c *consumption) failLasting() {
 	}
 }
 
-// failures() returns the errors of all failed partitions.
+// failures returns the errors of all failed partitions.
 func (c *consumption) failures() error {
 	var all []error
 	for _, partition := range slices.Sorted(maps.Keys(c.failed)) {
@@ -233,7 +233,7 @@ func (c *consumption) failures() error {
 	return errors.Join(all...)
 }
 
-// run() consumes one partition, or all partitions if partition is -1, and flushes the output.
+// run consumes one partition, or all partitions if partition is -1, and flushes the output.
 func (c *consumption) run(ctx context.Context, partition int32) error {
 	options, err := c.plan(ctx, partition)
 	if err != nil {
@@ -320,7 +320,7 @@ func (c *consumption) writeAll(records []client.Record) (done bool, err error) {
 	return c.exitAtEnd && len(c.pending) == 0, nil
 }
 
-// reached() removes a partition from consumption.pending if the run has read it to its end. The parameter "next" is the offset
+// reached removes a partition from consumption.pending if the run has read it to its end. The parameter "next" is the offset
 // of the next record to read.
 func (c *consumption) reached(partition int32, next wire.Offset) {
 	if end, pending := c.pending[partition]; pending && next >= end {
@@ -328,7 +328,7 @@ func (c *consumption) reached(partition int32, next wire.Offset) {
 	}
 }
 
-// plan() returns the partitions to read and their start offsets. With --exit-at-end or --offset -N, plan() first requests the offsets of
+// plan returns the partitions to read and their start offsets. With --exit-at-end or --offset -N, plan first requests the offsets of
 // these partitions, and the run does not read partitions that are added later.
 func (c *consumption) plan(ctx context.Context, partition int32) ([]client.ConsumerOption, error) {
 	if from, ok := c.from.client(); ok && !c.exitAtEnd {
@@ -380,7 +380,7 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 	return options, err
 }
 
-// offset() returns the first offset at or after a timestamp. For client.Latest it returns the end of the records that
+// offset returns the first offset at or after a timestamp. For client.Latest it returns the end of the records that
 // the run can read: the last stable offset or, with --read-uncommitted, the high watermark.
 func (c *consumption) offset(ctx context.Context, partition int32, timestamp int64) (wire.Offset, error) {
 	if !c.readUncommitted {
@@ -394,7 +394,7 @@ func (c *consumption) offset(ctx context.Context, partition int32, timestamp int
 	return found[0].Offset, found[0].Err
 }
 
-// ends() returns the offset at which the run begins to read a partition, and the end of the partition.
+// ends returns the offset at which the run begins to read a partition, and the end of the partition.
 func (c *consumption) ends(ctx context.Context, number int32) (first, end wire.Offset, err error) {
 	end, err = c.offset(ctx, number, client.Latest)
 	if err != nil {

@@ -135,7 +135,7 @@ func appendHeaders(dst []byte, r *client.Record) []byte {
 	return dst
 }
 
-// millis() returns a timestamp in Kafka's form: milliseconds since 1970, or -1 for none.
+// millis returns a timestamp in Kafka's form: milliseconds since 1970, or -1 for none.
 func millis(t time.Time) int64 {
 	if t.IsZero() {
 		return -1

@@ -46,7 +46,7 @@ type groupRun struct {
 	next       time.Time             // earliest time of the next commit
 }
 
-// check() rejects invalid combinations of flags. hasGroup is true if the command line has --group, even with an empty name.
+// check rejects invalid combinations of flags. hasGroup is true if the command line has --group, even with an empty name.
 func (f *consumeFlags) check(hasGroup bool, from start) error {
 	switch {
 	case f.partition < -1, f.maxMessages < 0:
@@ -65,7 +65,7 @@ func (f *consumeFlags) check(hasGroup bool, from start) error {
 	return nil
 }
 
-// run() consumes until the command has to end, and flushes the output. The member then leaves the group, so that other members
+// run consumes until the command has to end, and flushes the output. The member then leaves the group, so that other members
 // get its partitions at once. It also leaves if the process that reads stdout has ended.
 func (g *groupRun) run(ctx context.Context) error {
 	pipe := make(chan os.Signal, 1)
@@ -158,7 +158,7 @@ func (g *groupRun) passMarkers() {
 	}
 }
 
-// flush() flushes the output. Only flushed records count as consumed.
+// flush flushes the output. Only flushed records count as consumed.
 func (g *groupRun) flush() error {
 	err := g.out.Flush()
 	if err == nil {
@@ -168,7 +168,7 @@ func (g *groupRun) flush() error {
 	return err
 }
 
-// commit() starts to commit the flushed records, at most once in each groupCommitInterval. After a failed commit, the next commit
+// commit starts to commit the flushed records, at most once in each groupCommitInterval. After a failed commit, the next commit
 // includes its offsets.
 func (g *groupRun) commit(now time.Time) {
 	offsets := g.uncommitted(nil)
@@ -198,7 +198,7 @@ func (g *groupRun) storeCommitted(offsets []client.GroupOffset) {
 	}
 }
 
-// uncommitted() returns for each given partition the offset up to which records were written to stdout. It leaves out offsets
+// uncommitted returns for each given partition the offset up to which records were written to stdout. It leaves out offsets
 // that are committed already. A nil list stands for all partitions.
 func (g *groupRun) uncommitted(partitions []client.PartitionName) []client.GroupOffset {
 	g.mu.Lock()
@@ -303,7 +303,7 @@ func (g *groupRun) reportPartitions(what string, partitions []client.PartitionNa
 	reportLine(g.std.err, fmt.Sprintf("group %s: this member %s %s, now has %s", printable(g.group), what, ranges(g.topic, partitions), whole))
 }
 
-// ranges() returns sorted partitions in the form orders/0-3,5.
+// ranges returns sorted partitions in the form orders/0-3,5.
 func ranges(topic string, partitions []client.PartitionName) string {
 	var parts []string
 	for i := 0; i < len(partitions); {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type start is the position at which "troupe consume" begins in each partition: an absolute offset, the first record at or after a
+// start is the position at which "troupe consume" begins in each partition: an absolute offset, the first record at or after a
 // timestamp, or a number of records before the end.
 type start struct {
 	timestamp int64 // milliseconds since 1970, client.Earliest or client.Latest
@@ -20,7 +20,7 @@ type start struct {
 	absolute  bool
 }
 
-// client() converts the start position for package client, or returns false if that package has no such position.
+// client converts the start position for package client, or returns false if that package has no such position.
 func (s start) client() (client.Start, bool) {
 	switch {
 	case s.absolute:
@@ -83,7 +83,7 @@ type startFlags struct {
 	timestamp     string
 }
 
-// parse() returns the start position. Without a flag, "troupe consume" starts at the end.
+// parse returns the start position. Without a flag, "troupe consume" starts at the end.
 func (f startFlags) parse(now time.Time) (start, error) {
 	given := 0
 	for _, set := range []bool{f.fromBeginning, f.offset != "", f.timestamp != ""} {

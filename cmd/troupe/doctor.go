@@ -109,8 +109,8 @@ it writes and removes a small file in each data directory.`,
 	return cmd
 }
 
-// diagnose() returns the checked parts and the findings. The parameters "machine" and "cluster" may be nil. If "remote" is true,
-// diagnose() also checks the machines of the brokers.
+// diagnose returns the checked parts and the findings. The parameters "machine" and "cluster" may be nil. If "remote" is true,
+// diagnose also checks the machines of the brokers.
 func diagnose(machine *doctor.Machine, cluster *doctor.Cluster, remote bool) (checked []string, found []doctor.Finding) {
 	if machine != nil {
 		checked, found = append(checked, partMachine), append(found, doctor.CheckMachine(machine)...)

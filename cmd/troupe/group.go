@@ -128,7 +128,7 @@ func printGroups(cmd *cobra.Command, groups []client.ListedGroup, asJSON bool) e
 	return writeTable(cmd.OutOrStdout(), []string{"GROUP", "PROTOCOL", "STATE", "COORDINATOR"}, rows)
 }
 
-// hintForMembers is like hint(), but returns a different hint if all members of the group are static members that have stopped.
+// hintForMembers is like hint, but returns a different hint if all members of the group are static members that have stopped.
 func (of groupKind) hintForMembers(ctx context.Context, c *client.Client, err error, group string) string {
 	if errors.Is(err, wire.NonEmptyGroup) || errors.Is(err, wire.GroupSubscribedToTopic) {
 		if described, err := c.DescribeGroup(ctx, group); err == nil && len(described.Members) > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// gather() reads lines until every wanted line has arrived. Lines may repeat.
+// gather reads lines until every wanted line has arrived. Lines may repeat.
 func gather(t *testing.T, lines <-chan string, want []string) {
 	t.Helper()
 	missing := make(map[string]bool)

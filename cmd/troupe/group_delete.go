@@ -65,7 +65,7 @@ type groupDeletion struct {
 	confirmed         confirmation
 }
 
-// add() adds all flags except --topic.
+// add adds all flags except --topic.
 func (d *groupDeletion) add(cmd *cobra.Command, offsetsHelp string) {
 	set := cmd.Flags()
 	set.BoolVar(&d.ifExists, "if-exists", false, "ignore groups that do not exist")
@@ -73,7 +73,7 @@ func (d *groupDeletion) add(cmd *cobra.Command, offsetsHelp string) {
 	confirmationFlags(set, &d.confirmed)
 }
 
-// check() returns an error if only one of the flags --offsets and --topic is given. If --topic is
+// check returns an error if only one of the flags --offsets and --topic is given. If --topic is
 // missing, the error ends with whichTopics, as in "name the topics whose committed offsets will be deleted".
 func (d *groupDeletion) check(whichTopics string) error {
 	switch {
@@ -88,7 +88,7 @@ func (d *groupDeletion) check(whichTopics string) error {
 // topicNames returns the values of --topic for a question, as in "topic orders and topic clicks".
 func (d *groupDeletion) topicNames() string { return "topic " + strings.Join(d.topics, " and topic ") }
 
-// run() asks for confirmation, and calls remove() for each group. remove() returns a message for the user.
+// run asks for confirmation, and calls remove for each group. remove returns a message for the user.
 func (d *groupDeletion) run(cmd *cobra.Command, std streams, bootstrap, question string, names []string,
 	remove func(ctx context.Context, c *client.Client, name string) (string, error),
 ) error {

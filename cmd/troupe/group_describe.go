@@ -67,7 +67,7 @@ type groupPartitionJSON struct {
 // groupViews selects what the command "describe" shows.
 type groupViews struct{ asJSON, members, state bool }
 
-// add() adds the flags to a command.
+// add adds the flags to a command.
 func (v *groupViews) add(cmd *cobra.Command, stateHelp string) {
 	jsonFlag(cmd, &v.asJSON)
 	cmd.Flags().BoolVar(&v.members, "members", false, "show the members")

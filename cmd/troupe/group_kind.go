@@ -52,7 +52,7 @@ var shareGroups = groupKind{
 	},
 }
 
-// list() returns the groups of this kind, sorted by name. Together with an error it returns the groups that it could list.
+// list returns the groups of this kind, sorted by name. Together with an error it returns the groups that it could list.
 func (of groupKind) list(ctx context.Context, c *client.Client, states ...string) ([]client.ListedGroup, error) {
 	groups, err := c.ListGroups(ctx, states...)
 	groups = slices.DeleteFunc(groups, func(g client.ListedGroup) bool { return (g.Type == wire.ShareGroup) != of.share })
@@ -60,7 +60,7 @@ func (of groupKind) list(ctx context.Context, c *client.Client, states ...string
 	return groups, err
 }
 
-// describeGroups calls describe() for each named group or, without names, for all groups of a kind. If describe() fails for some
+// describeGroups calls describe for each named group or, without names, for all groups of a kind. If describe fails for some
 // groups, describeGroups returns the other groups, and an error with a line for each failure.
 func describeGroups[T any](ctx context.Context, c *client.Client, of groupKind, names []string,
 	describe func(ctx context.Context, c *client.Client, name string) (*T, error),

@@ -82,7 +82,7 @@ func parseOffsets(text string) (offsets []client.GroupOffset, err error) {
 
 const offsetsHeader = "topic,partition,offset"
 
-// separator() returns the separator in the first line that contains one: a comma, a semicolon or a tab. Topic names contain none
+// separator returns the separator in the first line that contains one: a comma, a semicolon or a tab. Topic names contain none
 // of them.
 func separator(text string) rune {
 	for line := range strings.Lines(text) {

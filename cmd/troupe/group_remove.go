@@ -164,7 +164,7 @@ func memberState(m *client.GroupMember) string {
 	return "which is running and owns " + plural(int64(partitions), "partition")
 }
 
-// completeMembers completes a flag with the members of the group in the first argument. For each member, name() returns the
+// completeMembers completes a flag with the members of the group in the first argument. For each member, name returns the
 // value of the flag, or "" if the flag cannot name this member.
 func completeMembers(cmd *cobra.Command, bootstrap *string, flag string, name func(*client.GroupMember) string) {
 	completeFlagWith(cmd, flag, func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {

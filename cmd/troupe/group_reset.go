@@ -89,7 +89,7 @@ func newReset(std streams, bootstrap *string, of groupKind, cmd *cobra.Command) 
 	return cmd
 }
 
-// plan() returns the partitions and the target that the flags select.
+// plan returns the partitions and the target that the flags select.
 func (f *resetFlags) plan(cmd *cobra.Command, std streams) (*resetPlan, error) {
 	var given []string
 	for _, name := range []string{"to-earliest", "to-latest", "to-current", "to-offset", "to-datetime", "shift-by", "by-duration", "from-file"} {
@@ -145,7 +145,7 @@ func (f *resetFlags) plan(cmd *cobra.Command, std streams) (*resetPlan, error) {
 	return plan, nil
 }
 
-// run() computes the new offsets, shows them, asks for confirmation, and commits them.
+// run computes the new offsets, shows them, asks for confirmation, and commits them.
 func (f *resetFlags) run(cmd *cobra.Command, std streams, c *client.Client, group string, plan *resetPlan) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
 	defer cancel()
@@ -196,8 +196,8 @@ func (f *resetFlags) run(cmd *cobra.Command, std streams, c *client.Client, grou
 	return nil
 }
 
-// show() writes the new and the old offsets, in the columns of Kafka's tool. If the parameter "asks" is true, the user has
-// not confirmed the reset yet. With --json, show() then writes a table to stderr, and no JSON. run() writes the JSON after
+// show writes the new and the old offsets, in the columns of Kafka's tool. If the parameter "asks" is true, the user has
+// not confirmed the reset yet. With --json, show then writes a table to stderr, and no JSON. run writes the JSON after
 // the confirmation.
 func (f *resetFlags) show(cmd *cobra.Command, resets []resetJSON, asks bool) error {
 	out := cmd.OutOrStdout()
@@ -227,7 +227,7 @@ func (f *resetFlags) show(cmd *cobra.Command, resets []resetJSON, asks bool) err
 	return writeTable(out, []string{"GROUP", "TOPIC", "PARTITION", "NEW-OFFSET", "OLD-OFFSET", "SHIFT"}, rows)
 }
 
-// shift() returns the difference between the new and the old offset.
+// shift returns the difference between the new and the old offset.
 func (r resetJSON) shift() string {
 	switch {
 	case r.OldOffset == unknownOffset:

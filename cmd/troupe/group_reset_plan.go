@@ -25,7 +25,7 @@ type resetPlan struct {
 	shift     int64  // --shift-by
 }
 
-// instant() returns the time of --to-datetime or --by-duration in UTC, and "" for other targets.
+// instant returns the time of --to-datetime or --by-duration in UTC, and "" for other targets.
 func (p *resetPlan) instant() string {
 	if p.target != "--to-datetime" && p.target != "--by-duration" {
 		return ""
@@ -33,7 +33,7 @@ func (p *resetPlan) instant() string {
 	return time.UnixMilli(p.timestamp).UTC().Format(time.RFC3339Nano)
 }
 
-// compute() returns the new offsets, and warnings for the user.
+// compute returns the new offsets, and warnings for the user.
 func (p *resetPlan) compute(ctx context.Context, c *client.Client, group string) (resets []resetJSON, warnings []string, err error) {
 	fetched, err := p.of.fetch(ctx, c, group)
 	if err != nil {
@@ -71,7 +71,7 @@ func (p *resetPlan) compute(ctx context.Context, c *client.Client, group string)
 	return resets, warnings, nil
 }
 
-// partitions() returns the selected partitions, sorted, and the offsets from the file.
+// partitions returns the selected partitions, sorted, and the offsets from the file.
 func (p *resetPlan) partitions(ctx context.Context, c *client.Client, committed map[client.PartitionName]int64,
 ) (names []client.PartitionName, wanted map[client.PartitionName]int64, err error) {
 	wanted = make(map[client.PartitionName]int64)
@@ -111,7 +111,7 @@ type logOffsets struct {
 	first, end, atTime wire.Offset // atTime is -1 if there is no such record
 }
 
-// ask() asks the brokers for the logOffsets of the named partitions, and returns them in the order of names.
+// ask asks the brokers for the logOffsets of the named partitions, and returns them in the order of names.
 func (p *resetPlan) ask(ctx context.Context, c *client.Client, names []client.PartitionName) ([]logOffsets, error) {
 	timestamps := []int64{client.Earliest, client.Latest}
 	if p.looksUpTime() {
@@ -148,7 +148,7 @@ func (p *resetPlan) looksUpTime() bool {
 	return p.target == "--to-datetime" || p.target == "--by-duration"
 }
 
-// choose() returns the new offset of a partition. If the target is before the start or after the end of the log, the new offset is the
+// choose returns the new offset of a partition. If the target is before the start or after the end of the log, the new offset is the
 // start or the end. The parameter "committed" is the group's committed offset. The parameter "wanted" is the offset in the file of --from-file.
 func (p *resetPlan) choose(name client.PartitionName, log logOffsets, committed, wanted int64) (offset int64, warning string, err error) {
 	first, end := log.first, log.end
@@ -186,7 +186,7 @@ func (p *resetPlan) choose(name client.PartitionName, log logOffsets, committed,
 	return offset, "", nil
 }
 
-// shifted() returns old+by, limited to the range of valid offsets.
+// shifted returns old+by, limited to the range of valid offsets.
 func shifted(old, by int64) int64 {
 	if sum := old + by; by < 0 || sum >= old {
 		return max(sum, 0)

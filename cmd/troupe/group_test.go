@@ -53,7 +53,7 @@ func startConsume(t *testing.T, args ...string) *consumeProcess {
 	return c
 }
 
-// says() waits for a line on stderr that contains want.
+// says waits for a line on stderr that contains want.
 func (c *consumeProcess) says(t *testing.T, want string) {
 	t.Helper()
 	var before []string
@@ -66,7 +66,7 @@ func (c *consumeProcess) says(t *testing.T, want string) {
 	t.Fatalf("stderr = %q, want %q in a line", before, want)
 }
 
-// read() returns the next n records.
+// read returns the next n records.
 func (c *consumeProcess) read(t *testing.T, n int) []string {
 	t.Helper()
 	var got []string
@@ -79,7 +79,7 @@ func (c *consumeProcess) read(t *testing.T, n int) []string {
 	return got
 }
 
-// end() interrupts the consumer and waits for its end.
+// end interrupts the consumer and waits for its end.
 func (c *consumeProcess) end(t *testing.T) {
 	t.Helper()
 	if err := c.cmd.Process.Signal(syscall.SIGINT); err != nil {

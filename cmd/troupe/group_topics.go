@@ -75,7 +75,7 @@ func (s topicSelection) selects(name client.PartitionName) bool {
 	}))
 }
 
-// partitions() returns the selected partitions, or an error if the topic does not have them.
+// partitions returns the selected partitions, or an error if the topic does not have them.
 func (s topicSelection) partitions(ctx context.Context, c *client.Client) ([]client.PartitionName, error) {
 	count, err := partitionCount(ctx, c, s.topic)
 	if err != nil {

@@ -43,7 +43,7 @@ func (e *lineTooLongError) Error() string {
 // would split characters, and consumers could not read the records.
 var errUTF16 = errors.New("the text is in UTF-16, and its lines would become unreadable records; convert it first, with: iconv -f UTF-16 -t UTF-8")
 
-// next() returns the next line, or io.EOF after the last. Later calls do not change the line.
+// next returns the next line, or io.EOF after the last. Later calls do not change the line.
 func (l *lineReader) next() ([]byte, error) {
 	l.number++
 	part, err := l.in.ReadSlice('\n')
@@ -74,7 +74,7 @@ func (l *lineReader) next() ([]byte, error) {
 	return line, nil
 }
 
-// copy() copies a line from the read buffer.
+// copy copies a line from the read buffer.
 func (l *lineReader) copy(line []byte) ([]byte, error) {
 	if len(line) > l.maximum {
 		return nil, &lineTooLongError{l.number, l.maximum}

@@ -75,7 +75,7 @@ func TestLineReaderRejectsEndlessLineEarly(t *testing.T) {
 	}
 }
 
-// The type endless is a line that never ends.
+// endless is a line that never ends.
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) {

@@ -64,7 +64,7 @@ func summarize(path string) (logSummary, error) {
 	return found, nil
 }
 
-// partition() adds the segments of a directory.
+// partition adds the segments of a directory.
 func (s *logSummary) partition(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -45,7 +45,7 @@ func loginFlags(set *pflag.FlagSet) {
 	set.String(flagLoginPassword, "", "`file` with the password of this user (or TROUPE_LOGIN_PASSWORD has the password)")
 }
 
-// The type secured says how a command connects.
+// secured says how a command connects.
 type secured struct {
 	tls   *tls.Config // nil without encryption
 	login client.Login
@@ -54,7 +54,7 @@ type secured struct {
 // securedKey is the context key of the function that reads the TLS settings and the user of a command.
 type securedKey struct{}
 
-// withLogin returns a context from which connect() gets the TLS settings and the user of a command. The command reads the files
+// withLogin returns a context from which connect gets the TLS settings and the user of a command. The command reads the files
 // with these settings when it first connects. If std is nil, the command does not ask for a missing password.
 func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	if std == nil {
@@ -63,7 +63,7 @@ func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	return context.WithValue(cmd.Context(), securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std) }))
 }
 
-// secure() adds TLS and the user to the configuration of a client.
+// secure adds TLS and the user to the configuration of a client.
 func secure(ctx context.Context, cfg *client.Config) error {
 	read, ok := ctx.Value(securedKey{}).(func() (secured, error))
 	if !ok {

@@ -29,7 +29,7 @@
 //	confirm.go                      confirmations
 //
 // Results go to stdout, everything else to stderr. Each error is one line, which also says what to do next. The exit codes are 0 for
-// success, 1 for a failure, 2 for a wrong command line, and 3 for a chaos run with an unknown verdict. Start reading at run().
+// success, 1 for a failure, 2 for a wrong command line, and 3 for a chaos run with an unknown verdict. Start reading at run.
 package main
 
 import (
@@ -59,7 +59,7 @@ func main() {
 	os.Exit(run(os.Args[1:], terminal()))
 }
 
-// The type streams has the input, the outputs and the clock of a command. Tests replace them.
+// streams has the input, the outputs and the clock of a command. Tests replace them.
 type streams struct {
 	in  io.Reader
 	out io.Writer
@@ -67,7 +67,7 @@ type streams struct {
 	now func() time.Time
 }
 
-// terminal() returns the streams of the process.
+// terminal returns the streams of the process.
 func terminal() streams {
 	return streams{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now} //nolint:forbidigo // the command line's clock
 }
@@ -76,12 +76,12 @@ func terminal() streams {
 const sameSignal = 200 * time.Millisecond
 
 // afterSignal works in the background: once a signal has ended ctx, it waits for the duration sameSignal, and then calls
-// stop(). That call restores the default handling of signals, so the next signal ends the process immediately.
+// stop. That call restores the default handling of signals, so the next signal ends the process immediately.
 func afterSignal(ctx context.Context, stop func()) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(sameSignal, stop) })
 }
 
-// run() executes one command line and returns its exit code.
+// run executes one command line and returns its exit code.
 func run(args []string, std streams) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

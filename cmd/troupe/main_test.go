@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 
 const asTroupe = "TEST_AS_TROUPE"
 
-// troupe() returns a command that runs troupe in a process of its own.
+// troupe returns a command that runs troupe in a process of its own.
 func troupe(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	self, err := os.Executable()
@@ -43,7 +43,7 @@ func troupe(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// The type result is the exit code and output of a command line.
+// result is the exit code and output of a command line.
 type result struct {
 	code     int
 	out, err string

@@ -105,7 +105,7 @@ func troffText(text string) string {
 
 var troffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
-// troff() escapes a text, so that troff prints it as it is.
+// troff escapes a text, so that troff prints it as it is.
 func troff(text string) string {
 	return strings.TrimPrefix(troffEscapes.Replace("\n"+text), "\n")
 }

@@ -28,7 +28,7 @@ func writeJSON(w io.Writer, value any) error {
 	return encoder.Encode(value)
 }
 
-// printable() escapes line breaks, control characters and invalid UTF-8. So a text from a client or a file stays on one line, and
+// printable escapes line breaks, control characters and invalid UTF-8. So a text from a client or a file stays on one line, and
 // cannot control the terminal.
 func printable(s string) string {
 	if utf8.ValidString(s) && !strings.ContainsFunc(s, isUnprintable) {
@@ -56,13 +56,13 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// grouped() returns a number with separators: 1234567 becomes 1,234,567.
+// grouped returns a number with separators: 1234567 becomes 1,234,567.
 func grouped(n int64) string { return wire.GroupDigits(n, ",") }
 
-// megabytes() returns a size in megabytes.
+// megabytes returns a size in megabytes.
 func megabytes(n int64) string { return strconv.FormatFloat(float64(n)/1e6, 'f', 1, 64) + " MB" }
 
-// plural() returns a number with its noun: 1 record, 2 records.
+// plural returns a number with its noun: 1 record, 2 records.
 func plural(n int64, thing string) string {
 	if n == 1 {
 		return "1 " + thing

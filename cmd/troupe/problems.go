@@ -24,15 +24,15 @@ const (
 	problemInterval = 500 * time.Millisecond
 )
 
-// The type problems is a reporter of lasting failures. It writes to stderr when requests keep failing although the client retries them.
-// It writes again when the last failure has ended. The caller must set client.Config.OnRetry to the method retry().
+// problems is a reporter of lasting failures. It writes to stderr when requests keep failing although the client retries them.
+// It writes again when the last failure has ended. The caller must set client.Config.OnRetry to the method retry.
 type problems struct {
 	out io.Writer
 	now func() time.Time
-	// progress(), if set, returns the amount of finished work, and whether more work is waiting. If a broker hangs, requests do not
+	// progress, if set, returns the amount of finished work, and whether more work is waiting. If a broker hangs, requests do not
 	// fail, so only the missing progress shows the problem.
 	progress func() (done int64, more bool)
-	// cause(), if set, returns why the whole cluster does not answer, or "" if no reason is known. A report names this reason
+	// cause, if set, returns why the whole cluster does not answer, or "" if no reason is known. A report names this reason
 	// instead of a single failure.
 	cause func(context.Context) string
 
@@ -64,7 +64,7 @@ func newProblems(std streams) *problems {
 	return &problems{out: std.err, now: std.now, failures: make(map[partitionRef]problem)}
 }
 
-// retry() records the latest error of a partition. If err is nil, the failure has ended.
+// retry records the latest error of a partition. If err is nil, the failure has ended.
 func (ps *problems) retry(topic string, partition int32, err error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -80,7 +80,7 @@ func (ps *problems) retry(topic string, partition int32, err error) {
 	ps.failures[at] = problem{since, err}
 }
 
-// failure() returns the latest error of a partition, and how long its requests have failed. It returns 0 and nil if they
+// failure returns the latest error of a partition, and how long its requests have failed. It returns 0 and nil if they
 // do not fail.
 func (ps *problems) failure(topic string, partition int32) (time.Duration, error) {
 	ps.mu.Lock()
@@ -92,7 +92,7 @@ func (ps *problems) failure(topic string, partition int32) (time.Duration, error
 	return ps.now().Sub(found.since), found.err
 }
 
-// watch() starts to report lasting failures. The returned function stops the reports.
+// watch starts to report lasting failures. The returned function stops the reports.
 func (ps *problems) watch() (end func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var watching sync.WaitGroup
@@ -114,7 +114,7 @@ func (ps *problems) watch() (end func()) {
 	}
 }
 
-// report() writes a report if it is time for one.
+// report writes a report if it is time for one.
 func (ps *problems) report(ctx context.Context) {
 	line, failing := ps.next()
 	if failing && ps.cause != nil {
@@ -127,7 +127,7 @@ func (ps *problems) report(ctx context.Context) {
 	}
 }
 
-// next() returns the report to write now, or "". The second result is true if the report is about a lasting failure.
+// next returns the report to write now, or "". The second result is true if the report is about a lasting failure.
 func (ps *problems) next() (line string, failing bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -160,7 +160,7 @@ func (ps *problems) checkProgress(at time.Time) {
 	ps.done = done
 }
 
-// lasting() returns the partitions whose failures have lasted for problemDelay, sorted.
+// lasting returns the partitions whose failures have lasted for problemDelay, sorted.
 func (ps *problems) lasting(at time.Time) []partitionRef {
 	lasting := slices.SortedFunc(maps.Keys(ps.failures), func(a, b partitionRef) int {
 		return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
@@ -168,7 +168,7 @@ func (ps *problems) lasting(at time.Time) []partitionRef {
 	return slices.DeleteFunc(lasting, func(p partitionRef) bool { return at.Sub(ps.failures[p].since) < problemDelay })
 }
 
-// message() returns a report that names the first partition.
+// message returns a report that names the first partition.
 func (ps *problems) message(lasting []partitionRef) string {
 	if len(lasting) > 1 && lasting[0] == noProgress {
 		lasting = lasting[1:] // leave out noProgress, because the failure of a request says more

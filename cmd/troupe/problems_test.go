@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type watched is a reporter of lasting failures. The test reads its output, and moves its clock.
+// watched is a reporter of lasting failures. The test reads its output, and moves its clock.
 type watched struct {
 	*problems
 
@@ -31,7 +31,7 @@ func newWatched() *watched {
 	return w
 }
 
-// after() moves the clock, and returns the report at the new time.
+// after moves the clock, and returns the report at the new time.
 func (w *watched) after(d time.Duration) string {
 	w.at = w.at.Add(d)
 	w.out.Reset()

@@ -146,7 +146,7 @@ func (p *production) runAndReport(ctx context.Context, std streams, c *client.Cl
 	return p.finish(std.err, err)
 }
 
-// input() returns the source of the records. A record that has more bytes than the maximum is an error.
+// input returns the source of the records. A record that has more bytes than the maximum is an error.
 func (f *produceFlags) input(std streams, maximum int) produceInput {
 	if len(f.files) > 0 {
 		return &fileInput{paths: f.files, stdin: std.in, maximum: maximum}
@@ -162,7 +162,7 @@ func (f *produceFlags) fixedKey() []byte {
 	return []byte(f.key)
 }
 
-// options() returns the producer options for the flags.
+// options returns the producer options for the flags.
 func (f *produceFlags) options() ([]client.ProducerOption, error) {
 	switch {
 	case f.key != "" && f.keySeparator != "":
@@ -206,7 +206,7 @@ func parseHeaders(assignments []string) ([]client.Header, error) {
 	return headers, nil
 }
 
-// The type production is one run of troupe produce. One goroutine reads records and passes them to the producer, whose callbacks
+// production is one run of troupe produce. One goroutine reads records and passes them to the producer, whose callbacks
 // count the results.
 type production struct {
 	producer *client.Producer
@@ -224,7 +224,7 @@ type production struct {
 	stop         context.CancelCauseFunc
 }
 
-// run() produces until the input ends, a record fails or ctx ends. Then it waits for the acknowledgements of the records that were
+// run produces until the input ends, a record fails or ctx ends. Then it waits for the acknowledgements of the records that were
 // sent.
 func (p *production) run(ctx context.Context) error {
 	reading, stop := context.WithCancelCause(ctx)
@@ -276,13 +276,13 @@ func (p *production) progress() string {
 	return fmt.Sprintf("%s records, %s %s", grouped(p.acknowledged.Load()), megabytes(p.bytes.Load()), p.outcome)
 }
 
-// pending() returns the number of acknowledged records, and whether other records still wait for an acknowledgement.
+// pending returns the number of acknowledged records, and whether other records still wait for an acknowledgement.
 func (p *production) pending() (done int64, more bool) {
 	done = p.acknowledged.Load()
 	return done, p.read.Load() > done
 }
 
-// flush() waits until all records are acknowledged. After an interrupt it waits for stopTimeout at most.
+// flush waits until all records are acknowledged. After an interrupt it waits for stopTimeout at most.
 func (p *production) flush(ctx context.Context) error {
 	if ctx.Err() == nil {
 		err := p.producer.Flush(ctx)
@@ -322,7 +322,7 @@ func (p *production) readInput(ctx context.Context) error {
 	}
 }
 
-// done() counts an acknowledged or failed record. The first failure stops readInput: later records would probably fail
+// done counts an acknowledged or failed record. The first failure stops readInput: later records would probably fail
 // too, or would be in the topic without the failed record.
 func (p *production) done(r client.Record, err error) {
 	if err == nil {
@@ -342,7 +342,7 @@ func (p *production) done(r client.Record, err error) {
 
 var errNotAcknowledged = errors.New("a record was not acknowledged")
 
-// finish() writes the number of records to stderr. It returns the error of the command.
+// finish writes the number of records to stderr. It returns the error of the command.
 func (p *production) finish(stderr io.Writer, err error) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

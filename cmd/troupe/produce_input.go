@@ -12,7 +12,7 @@ import (
 
 // produceInput is a source of records.
 type produceInput interface {
-	// next() returns the next record, or io.EOF after the last. If key is nil, the record gets the key of the flag --key; without that
+	// next returns the next record, or io.EOF after the last. If key is nil, the record gets the key of the flag --key; without that
 	// flag, it has no key. If value is nil, the record is a tombstone.
 	next() (key, value []byte, err error)
 }

@@ -13,13 +13,13 @@ const progressInterval = 250 * time.Millisecond
 // clearLine erases the current line of a terminal.
 const clearLine = "\r\x1b[K"
 
-// The type progress is a line on a terminal that shows the state of a command.
+// progress is a line on a terminal that shows the state of a command.
 type progress struct {
 	stop func()
 	done sync.WaitGroup
 }
 
-// startProgress shows the text that line() returns, and updates the text until end() is called. It does nothing if w is
+// startProgress shows the text that line returns, and updates the text until end is called. It does nothing if w is
 // not a terminal.
 func startProgress(w io.Writer, line func() string) *progress {
 	if !isTerminal(w) {
@@ -55,7 +55,7 @@ func reportLine(w io.Writer, line string) {
 	_, _ = fmt.Fprintln(w, line) // ignore errors of the terminal
 }
 
-// end() erases the line.
+// end erases the line.
 func (p *progress) end() {
 	p.stop()
 	p.done.Wait()

@@ -55,7 +55,7 @@ func (f *entityFlags) add(cmd *cobra.Command, bootstrap *string) {
 	completeFlagWith(cmd, "user", ofFlag(completeUsers(bootstrap, anyNumber)))
 }
 
-// entity() returns the clients that the flags name. The result is empty if no flag was given.
+// entity returns the clients that the flags name. The result is empty if no flag was given.
 func (f *entityFlags) entity() (entity wire.QuotaEntity, err error) {
 	if f.ip != "" && f.user+f.clientID != "" {
 		return nil, usagef("--ip cannot be combined with --user or --client-id")
@@ -64,7 +64,7 @@ func (f *entityFlags) entity() (entity wire.QuotaEntity, err error) {
 	return entity, asUsage(err)
 }
 
-// required() is like entity(), but returns an error if no flag was given.
+// required is like entity, but returns an error if no flag was given.
 func (f *entityFlags) required() (wire.QuotaEntity, error) {
 	entity, err := f.entity()
 	if err == nil && len(entity) == 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The type planner assigns replicas to brokers. It spreads them evenly over the brokers, prefers different racks for the replicas of a
+// planner assigns replicas to brokers. It spreads them evenly over the brokers, prefers different racks for the replicas of a
 // partition, and avoids unnecessary moves.
 type planner struct {
 	brokers []wire.BrokerID
@@ -23,7 +23,7 @@ func newPlanner(brokers []wire.BrokerID, racks map[wire.BrokerID]string) *planne
 	return &planner{brokers: brokers, racks: racks, load: make(map[wire.BrokerID]int), leads: make(map[wire.BrokerID]int)}
 }
 
-// plan() returns the reassignments after which each partition has its replicas on the planner's brokers. Partitions that need no change
+// plan returns the reassignments after which each partition has its replicas on the planner's brokers. Partitions that need no change
 // are left out. With a factor of 0, a partition keeps its number of replicas, but gets at most one replica on each broker.
 func (p *planner) plan(topics []client.Topic, factor int) []client.Reassignment {
 	var parts []*client.PartitionInfo
@@ -62,7 +62,7 @@ func (p *planner) plan(topics []client.Topic, factor int) []client.Reassignment 
 	return moves
 }
 
-// keep() adds a partition to the plan. Its replicas on the planner's brokers stay there, up to the wanted number.
+// keep adds a partition to the plan. Its replicas on the planner's brokers stay there, up to the wanted number.
 func (p *planner) keep(part *client.PartitionInfo, wanted int) {
 	var target []wire.BrokerID
 	for _, id := range brokerIDs(part.Replicas) {
@@ -127,7 +127,7 @@ func (p *planner) sharesRack(id wire.BrokerID, others []wire.BrokerID) bool {
 	return p.racks[id] != "" && slices.ContainsFunc(others, func(other wire.BrokerID) bool { return p.racks[other] == p.racks[id] })
 }
 
-// next() returns the broker for one more replica of a partition. It prefers a broker in a rack without a replica of the
+// next returns the broker for one more replica of a partition. It prefers a broker in a rack without a replica of the
 // partition, and then the broker with the fewest replicas. The parameter "present" has the brokers of the partition's other
 // replicas.
 func (p *planner) next(present []wire.BrokerID) wire.BrokerID {

@@ -40,7 +40,7 @@ func realisticText(seed uint64, bytesWanted int, endsInLF bool) string {
 	return text.String()
 }
 
-// texts() returns generated texts, and every log file in the directory TROUPE_LOGHUB.
+// texts returns generated texts, and every log file in the directory TROUPE_LOGHUB.
 func texts(t *testing.T) map[string]string {
 	t.Helper()
 	all := map[string]string{
@@ -69,7 +69,7 @@ func texts(t *testing.T) map[string]string {
 	return all
 }
 
-// must() runs a command line that has to succeed, and returns its stdout.
+// must runs a command line that has to succeed, and returns its stdout.
 func must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	got := inProcess(t, stdin, args...)

@@ -47,13 +47,13 @@ type secretHunt struct {
 	tokens  tokenIssuer
 }
 
-// secret() adds a secret, and returns it.
+// secret adds a secret, and returns it.
 func (h *secretHunt) secret(description, text string) string {
 	h.secrets[description] = text
 	return text
 }
 
-// note() adds output of a source.
+// note adds output of a source.
 func (h *secretHunt) note(source string, output ...any) {
 	h.outputs[source] += fmt.Sprintln(output...)
 }
@@ -67,7 +67,7 @@ func (h *secretHunt) write(name, content string) (path string) {
 	return path
 }
 
-// run() runs a command line, and notes its output.
+// run runs a command line, and notes its output.
 func (h *secretHunt) run(stdin string, args ...string) result {
 	h.Helper()
 	got := inProcess(h.T, stdin, args...)
@@ -105,7 +105,7 @@ func TestSecretsAppearInNoOutput(t *testing.T) {
 	}
 }
 
-// leaks() returns the places where a text has a secret: as it is, in hexadecimal, in base64, or as a list of numbers.
+// leaks returns the places where a text has a secret: as it is, in hexadecimal, in base64, or as a list of numbers.
 func leaks(text, secret string) (places []string) {
 	forms := []string{secret, hex.EncodeToString([]byte(secret)), strings.Trim(fmt.Sprintf("%d", []byte(secret)), "[]")}
 	for shift := range 3 { // base64 encodes three bytes together, and the secret can begin at any of them
@@ -187,7 +187,7 @@ func (h *secretHunt) manageUsers(b *runningBroker) {
 	h.ask(b.ready["kafka"], q)
 }
 
-// ask() sends requests to a listener without authentication, and notes the answers.
+// ask sends requests to a listener without authentication, and notes the answers.
 func (h *secretHunt) ask(address string, requests ...kmsg.Request) {
 	h.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(address))
@@ -202,7 +202,7 @@ func (h *secretHunt) ask(address string, requests ...kmsg.Request) {
 	}
 }
 
-// authenticate() logs in with right and wrong passwords and tokens, by each mechanism, in both protocols.
+// authenticate logs in with right and wrong passwords and tokens, by each mechanism, in both protocols.
 func (h *secretHunt) authenticate(b *runningBroker) {
 	h.Helper()
 	addresses := map[string]string{}
@@ -242,7 +242,7 @@ func (h *secretHunt) authenticate(b *runningBroker) {
 	}
 }
 
-// The type misplaced is a login that sends a password in a message that no mechanism expects.
+// misplaced is a login that sends a password in a message that no mechanism expects.
 type misplaced struct{ mechanism string }
 
 func (m misplaced) Name() string { return m.mechanism }

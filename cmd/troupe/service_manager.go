@@ -15,15 +15,15 @@ type serviceManager struct {
 	log    *slog.Logger
 }
 
-// ready() reports that the broker serves clients. "systemctl status" shows the given text.
+// ready reports that the broker serves clients. "systemctl status" shows the given text.
 func (m serviceManager) ready(status string) { m.notify("READY=1\nSTATUS=" + status) }
 
-// starting() reports that the broker does not serve clients yet.
+// starting reports that the broker does not serve clients yet.
 func (m serviceManager) starting() {
 	m.notify("STATUS=starting, or waiting for the other brokers of the cluster")
 }
 
-// stopping() reports that the broker stops.
+// stopping reports that the broker stops.
 func (m serviceManager) stopping() {
 	m.notify("STOPPING=1\nSTATUS=handing partitions over to other brokers")
 }

@@ -137,7 +137,7 @@ func newShareFiguresJSON(p *client.SharedPartition) shareFiguresJSON {
 	return f
 }
 
-// add() includes the numbers of a partition in a total. Unknown numbers, which are -1, count as 0.
+// add includes the numbers of a partition in a total. Unknown numbers, which are -1, count as 0.
 func (f *shareFiguresJSON) add(p *shareFiguresJSON) {
 	f.Lag += max(p.Lag, 0)
 	f.InFlight += max(p.InFlight, 0)

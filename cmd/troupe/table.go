@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// The type table contains rows and columns, with two spaces between columns. It can be narrowed to the width of a terminal.
+// table contains rows and columns, with two spaces between columns. It can be narrowed to the width of a terminal.
 type table struct {
 	facts         [][]string // name and value of each column that was removed because it had the same value in all rows
 	header        []string   // nil for none
@@ -20,7 +20,7 @@ type table struct {
 	twoLineHeader bool     // the header has two lines
 }
 
-// writeTable writes rows under a header, which may be nil. It aligns numbers to the right, and escapes cells with printable(). It
+// writeTable writes rows under a header, which may be nil. It aligns numbers to the right, and escapes cells with printable. It
 // reduces the width only if w is a terminal. Other output keeps its layout, because a program may parse it.
 func writeTable(w io.Writer, header []string, rows [][]string) error {
 	t := table{header: header}
@@ -60,7 +60,7 @@ func terminalWidth(w io.Writer) int {
 	return width
 }
 
-// fit() takes up to three steps to reduce the table to the given width. First it splits the header into two lines. Then
+// fit takes up to three steps to reduce the table to the given width. First it splits the header into two lines. Then
 // it removes columns that have the same cell in all rows, and shows these cells once above the table. Finally it moves
 // the cells of the widest columns to lines below each row.
 func (t *table) fit(width int) {
@@ -93,12 +93,12 @@ func (t *table) fit(width int) {
 	}
 }
 
-// constant() reports whether a column has the same cell in all rows. It returns false for the first column.
+// constant reports whether a column has the same cell in all rows. It returns false for the first column.
 func (t *table) constant(column int) bool {
 	return column > 0 && len(t.rows) > 1 && !slices.ContainsFunc(t.rows, func(row []string) bool { return row[column] != t.rows[0][column] })
 }
 
-// widest() returns the widest column for which allowed() returns true, or -1 if there is none.
+// widest returns the widest column for which allowed returns true, or -1 if there is none.
 func (t *table) widest(allowed func(column int) bool) int {
 	found, widths := -1, t.widths()
 	for column := range t.header {
@@ -124,7 +124,7 @@ func (t *table) width() int {
 	return sum
 }
 
-// widths() returns the width of each column.
+// widths returns the width of each column.
 func (t *table) widths() []int {
 	var widths []int
 	for _, row := range slices.Concat(t.headings(), t.rows) {
@@ -138,7 +138,7 @@ func (t *table) widths() []int {
 	return widths
 }
 
-// headings() returns the lines of the header.
+// headings returns the lines of the header.
 func (t *table) headings() [][]string {
 	switch {
 	case t.header == nil:

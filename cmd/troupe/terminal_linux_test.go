@@ -38,7 +38,7 @@ func openTerminal(t *testing.T) (person, program *os.File) {
 	return person, program
 }
 
-// sees() reads the output of the terminal until it contains a text.
+// sees reads the output of the terminal until it contains a text.
 func sees(t *testing.T, person *os.File, want string) {
 	t.Helper()
 	var text strings.Builder
@@ -57,7 +57,7 @@ func TestCommandsAskAtTerminalButNotInScripts(t *testing.T) {
 	for _, c := range []struct {
 		args     []string // the command line
 		question string
-		// The field "script" is the exit code without a terminal and without --yes. It is exitUsage if the command, or its flag --confirm,
+		// script is the exit code without a terminal and without --yes. It is exitUsage if the command, or its flag --confirm,
 		// requires --yes in scripts.
 		script int
 	}{

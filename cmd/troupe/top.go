@@ -268,7 +268,7 @@ func topTable(t *table, width, height int) []string {
 	return lines
 }
 
-// cut() shortens a line to the given width in characters. A width of 0 stands for no limit.
+// cut shortens a line to the given width in characters. A width of 0 stands for no limit.
 func cut(line string, width int) string {
 	if characters := []rune(line); width > 0 && len(characters) > width {
 		return string(characters[:width])
@@ -286,7 +286,7 @@ func rateText(rate float64) string {
 	return strconv.FormatInt(int64(math.Round(rate)), 10)
 }
 
-// millions() returns the megabytes per second for a number of bytes that was counted during client.ReportInterval.
+// millions returns the megabytes per second for a number of bytes that was counted during client.ReportInterval.
 func millions(n int64) string { return strconv.FormatFloat(wire.PerSecond(n)/1e6, 'f', 2, 64) }
 
 // shortTime formats a duration with about two digits.
@@ -302,7 +302,7 @@ func shortTime(d time.Duration) string {
 	return d.Round(time.Millisecond / 10).String()
 }
 
-// fullest() returns how full the fullest disk is, in percent, or "offline" if one of the disks has failed.
+// fullest returns how full the fullest disk is, in percent, or "offline" if one of the disks has failed.
 func fullest(disks []topDiskJSON) string {
 	most := -1
 	for _, d := range disks {

@@ -65,7 +65,7 @@ brokers, and elect the leaders of their partitions.`,
 	return cmd
 }
 
-// withClient calls exchange() with a connected client, and with a context that ends after adminTimeout.
+// withClient calls exchange with a connected client, and with a context that ends after adminTimeout.
 func withClient(ctx context.Context, bootstrap string, exchange func(context.Context, *client.Client) error) error {
 	return withConnection(ctx, bootstrap, func(c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
@@ -74,7 +74,7 @@ func withClient(ctx context.Context, bootstrap string, exchange func(context.Con
 	})
 }
 
-// withConnection calls exchange() with a connected client. If the cluster does not answer, a line on stderr says why.
+// withConnection calls exchange with a connected client. If the cluster does not answer, a line on stderr says why.
 func withConnection(ctx context.Context, bootstrap string, exchange func(*client.Client) error) error {
 	c, err := connect(ctx, bootstrap)
 	if err != nil {
@@ -271,13 +271,13 @@ func partitionHeader(outdated, moving bool) []string {
 	return header
 }
 
-// outdated() reports whether a partition of the topic has a leader, and an offline replica in its ISR. A controller would
+// outdated reports whether a partition of the topic has a leader, and an offline replica in its ISR. A controller would
 // have removed this replica from the ISR. So in this case the cluster has no controller, and its metadata is outdated.
 func outdated(topic topicJSON) bool {
 	return slices.ContainsFunc(topic.Partitions, func(p partitionJSON) bool { return p.unavailable && p.Leader != int32(wire.NoBroker) })
 }
 
-// moving() reports whether a partition of the topic has an open reassignment.
+// moving reports whether a partition of the topic has an open reassignment.
 func moving(topic topicJSON) bool {
 	return slices.ContainsFunc(topic.Partitions, func(p partitionJSON) bool { return len(p.Adding)+len(p.Removing) > 0 })
 }
@@ -344,7 +344,7 @@ partitions, new records of a key may go to another partition than its old record
 	return cmd
 }
 
-// state() returns "healthy", or the most important problem of a topic.
+// state returns "healthy", or the most important problem of a topic.
 func state(topic topicJSON) string {
 	unavailable, leaderless, under := 0, 0, 0
 	for _, p := range topic.Partitions {
@@ -369,7 +369,7 @@ func state(topic topicJSON) string {
 	return "healthy"
 }
 
-// replicas() returns the number of replicas of each partition. If the partitions have different numbers, it returns a
+// replicas returns the number of replicas of each partition. If the partitions have different numbers, it returns a
 // range, such as 1-3.
 func replicas(topic topicJSON) string {
 	if len(topic.Partitions) == 0 {
@@ -383,7 +383,7 @@ func replicas(topic topicJSON) string {
 	return fmt.Sprintf("%d-%d", len(fewest.Replicas), len(most.Replicas))
 }
 
-// records() returns the sum of the partitions' high watermarks minus their log start offsets.
+// records returns the sum of the partitions' high watermarks minus their log start offsets.
 func records(topic topicJSON) int64 {
 	var sum int64
 	for _, p := range topic.Partitions {

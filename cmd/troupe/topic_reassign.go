@@ -78,7 +78,7 @@ func newTopicReassign(std streams, bootstrap *string) *cobra.Command {
 	return cmd
 }
 
-// run() plans the reassignments, shows them, asks for confirmation, and carries them out. With --cancel it cancels the
+// run plans the reassignments, shows them, asks for confirmation, and carries them out. With --cancel it cancels the
 // open reassignments instead.
 func (f *reassignFlags) run(cmd *cobra.Command, std streams, c *client.Client, names []string) error {
 	if f.cancel {
@@ -111,7 +111,7 @@ func (f *reassignFlags) run(cmd *cobra.Command, std streams, c *client.Client, n
 	return err
 }
 
-// move() carries out the reassignments. With --throttle it limits the rate at which each broker sends records to new replicas, and removes
+// move carries out the reassignments. With --throttle it limits the rate at which each broker sends records to new replicas, and removes
 // the limit when all partitions have moved. After an error the limit stays.
 func (f *reassignFlags) move(ctx context.Context, std streams, c *client.Client, moves []client.Reassignment) error {
 	if f.throttle > 0 {
@@ -160,7 +160,7 @@ func (f *reassignFlags) check(names []string) error {
 	return nil
 }
 
-// plan() returns the reassignments, and the present state of the topics.
+// plan returns the reassignments, and the present state of the topics.
 func (f *reassignFlags) plan(ctx context.Context, c *client.Client, names []string) ([]client.Reassignment, []client.Topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
@@ -222,7 +222,7 @@ type move struct {
 // find none, the reassignment was canceled or replaced.
 const maxIdleChecks = 10
 
-// reassign() moves partitions, at most atOnce at the same time, and waits until all have moved.
+// reassign moves partitions, at most atOnce at the same time, and waits until all have moved.
 func reassign(ctx context.Context, std streams, c *client.Client, moves []client.Reassignment, atOnce int) error {
 	state := newSharedText("asking the cluster to move the partitions")
 	line := startProgress(std.err, state.get)

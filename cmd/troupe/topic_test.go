@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// describe() returns the output of topic describe --json for a topic.
+// describe returns the output of topic describe --json for a topic.
 func describe(t *testing.T, name, bootstrap string) topicJSON {
 	t.Helper()
 	var topics []topicJSON

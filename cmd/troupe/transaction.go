@@ -179,7 +179,7 @@ func hangingTransactions(open []client.OpenTransaction, now time.Time) (found []
 	return found
 }
 
-// age() returns the seconds since a time, or -1 for the zero time. For a time in the future it returns 0, because the clock of a broker
+// age returns the seconds since a time, or -1 for the zero time. For a time in the future it returns 0, because the clock of a broker
 // may be ahead of the clock of this machine.
 func age(now, since time.Time) float64 {
 	if since.IsZero() {

@@ -61,7 +61,7 @@ func serveInMemory(t *testing.T, b memoryBroker) string {
 	return l.Addr().String()
 }
 
-// begin() begins a transaction with one record in the topic orders.
+// begin begins a transaction with one record in the topic orders.
 func (b *transactionBed) begin(id string, partition int32) {
 	b.t.Helper()
 	explicit := func(client.Record, int32) int32 { return partition }
@@ -84,7 +84,7 @@ func (b *transactionBed) begin(id string, partition int32) {
 	}
 }
 
-// run() runs a command and returns its output, with a single space between the columns of tables.
+// run runs a command and returns its output, with a single space between the columns of tables.
 func (b *transactionBed) run(args ...string) (out, errs string) {
 	b.t.Helper()
 	r := inProcess(b.t, "", append(args, b.bootstrap)...)

@@ -106,7 +106,7 @@ func fetchWaitingGroups(ctx context.Context, c *client.Client, topics []topicJSO
 	return asks.Wait()
 }
 
-// blocking() returns the transaction for which a consumer at this offset waits, or nil.
+// blocking returns the transaction for which a consumer at this offset waits, or nil.
 func blocking(open []openTransactionJSON, partition int32, offset int64) *openTransactionJSON {
 	var first *openTransactionJSON
 	for i := range open {

@@ -34,7 +34,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	return usagef("%w; see %s --help", err, cmd.CommandPath())
 }
 
-// wanted() returns the kind of value that a flag accepts.
+// wanted returns the kind of value that a flag accepts.
 func wanted(invalid *pflag.InvalidValueError) string {
 	switch kind := invalid.GetFlag().Value.Type(); kind {
 	case "bool":
@@ -120,7 +120,7 @@ func runHelp(help *cobra.Command, words []string) error {
 	return cmd.Help()
 }
 
-// exactly() requires one argument for each name.
+// exactly requires one argument for each name.
 func exactly(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {

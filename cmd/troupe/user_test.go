@@ -23,7 +23,7 @@ func newSecurityBed(t *testing.T) *securityBed {
 	return &securityBed{b, t, "--bootstrap=" + serveInMemory(t, b)}
 }
 
-// expect() runs a command line. It checks the exit code, a text in the standard output, and a text in the standard error. If
+// expect runs a command line. It checks the exit code, a text in the standard output, and a text in the standard error. If
 // a text is "", its stream must be empty. Before the comparison, the columns of the standard output are joined by single spaces.
 func (b *securityBed) expect(code int, out, message, stdin string, args ...string) {
 	b.t.Helper()

@@ -14,8 +14,8 @@ import (
 // between two such searches.
 const waitDelay = 1500 * time.Millisecond
 
-// reportWaiting reports on stderr why the cluster does not answer, while a command waits. It calls cause() every waitDelay, until
-// cause() returns a reason. The returned function stops the search.
+// reportWaiting reports on stderr why the cluster does not answer, while a command waits. It calls cause every waitDelay, until
+// cause returns a reason. The returned function stops the search.
 func reportWaiting(ctx context.Context, cause func(context.Context) string) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var reporting sync.WaitGroup

@@ -76,7 +76,7 @@ func (f *FS) survivingNames(rng *rand.Rand) []bool {
 	return kept
 }
 
-// The type survivors builds the state after a crash, from the root down.
+// survivors builds the state after a crash, from the root down.
 type survivors struct {
 	rng   *rand.Rand
 	names map[*node]map[string]*node // for each directory in which unsynced changes have survived: its names after the crash
@@ -98,7 +98,7 @@ func (s *survivors) of(n *node) *node {
 	return found
 }
 
-// file() returns a file as of the last sync, with some of the later edits.
+// file returns a file as of the last sync, with some of the later edits.
 func (s *survivors) file(n *node) *node {
 	found := &node{pages: slices.Clone(n.synced), size: n.syncedSize}
 	if len(n.sinceSynced) > 0 {
@@ -110,7 +110,7 @@ func (s *survivors) file(n *node) *node {
 				a.write(found, i, e)
 			}
 		}
-		// Remove all content above a.size. truncate() removes only content below found.size, so first raise found.size.
+		// Remove all content above a.size. truncate removes only content below found.size, so first raise found.size.
 		found.size = max(found.size, int64(len(found.pages))*pageBytes)
 		found.truncate(a.size)
 	}
@@ -119,7 +119,7 @@ func (s *survivors) file(n *node) *node {
 	return found
 }
 
-// The type arrival says which edits (writes and truncations) of one file have reached the disk since the last sync of the
+// arrival says which edits (writes and truncations) of one file have reached the disk since the last sync of the
 // file. It has a number for each sector: if the number is 3, the first three of these edits have reached the sector.
 type arrival struct {
 	rng     *rand.Rand
@@ -143,7 +143,7 @@ const (
 	ways
 )
 
-// The type shrink is an edit that made the file smaller: a truncation to size bytes.
+// shrink is an edit that made the file smaller: a truncation to size bytes.
 type shrink struct {
 	edit int
 	size int64
@@ -173,7 +173,7 @@ func (s *survivors) arrive(n *node) *arrival {
 	return a
 }
 
-// choose() returns how many edits have reached the disk for one sector, for one page, or for the file size.
+// choose returns how many edits have reached the disk for one sector, for one page, or for the file size.
 func (a *arrival) choose() int {
 	switch a.how {
 	case noneArrived:
@@ -192,7 +192,7 @@ func (a *arrival) choose() int {
 	return a.rng.IntN(a.edits + 1)
 }
 
-// seen() returns how many edits have reached a sector. Suppose that edit 3 is a truncation that removes the whole sector.
+// seen returns how many edits have reached a sector. Suppose that edit 3 is a truncation that removes the whole sector.
 // Then the result depends on the file size:
 //
 //   - If the size after edit 3 has reached the disk, the file system has freed the sector. So at least edits 1 to 3 have
@@ -222,7 +222,7 @@ func (a *arrival) seen(sector int64) int {
 	return n
 }
 
-// write() applies the i-th edit to the sectors that it has reached.
+// write applies the i-th edit to the sectors that it has reached.
 func (a *arrival) write(found *node, i int, e edit) {
 	for p, off := e.data, e.off; len(p) > 0; {
 		part := p[:min(int64(len(p)), sectorBytes-off%sectorBytes)]
@@ -233,7 +233,7 @@ func (a *arrival) write(found *node, i int, e edit) {
 	}
 }
 
-// truncate() clears what the i-th edit removed, in the sectors that the edit has reached.
+// truncate clears what the i-th edit removed, in the sectors that the edit has reached.
 func (a *arrival) truncate(found *node, i int, size int64) {
 	for at := size; at < int64(len(found.pages))*pageBytes; at = (at/sectorBytes + 1) * sectorBytes {
 		if p := int(at / pageBytes); found.pages[p] == nil {

@@ -41,7 +41,7 @@ func write(t *testing.T, f storage.File, off int64, content string) {
 	}
 }
 
-// content() returns a file's bytes, or "absent".
+// content returns a file's bytes, or "absent".
 func content(t *testing.T, fsys storage.FS, name string) string {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
@@ -59,7 +59,7 @@ func content(t *testing.T, fsys storage.FS, name string) string {
 	return string(b)
 }
 
-// outcomes() simulates a crash of a file system with many seeds. For each state after a crash, it returns the description, and
+// outcomes simulates a crash of a file system with many seeds. For each state after a crash, it returns the description, and
 // how often the state occurred.
 func outcomes(fsys *crashfs.FS, describe func(*crashfs.FS) string) map[string]int {
 	seen := map[string]int{}
@@ -133,7 +133,7 @@ func TestCrashCanLoseReorderAndTearUnsyncedWrites(t *testing.T) {
 	}
 }
 
-// digest() returns the character that fills a page, or ? if the page is torn. It panics if a sector is torn.
+// digest returns the character that fills a page, or ? if the page is torn. It panics if a sector is torn.
 func digest(page string) string {
 	for i := 0; i < len(page); i += 512 {
 		if strings.Trim(page[i:i+512], page[i:i+1]) != "" {
@@ -218,7 +218,7 @@ func TestCrashNeverKeepsHalfOfRename(t *testing.T) {
 	write(t, next, 0, "new")
 	must(t, next.Sync())
 	must(t, fsys.Rename("tmp", "current"))
-	// found() returns the content of the file "current", and then that of the file "tmp".
+	// found returns the content of the file "current", and then that of the file "tmp".
 	found := func(c *crashfs.FS) string { return content(t, c, "current") + " " + content(t, c, "tmp") }
 	expectExactly(t, outcomes(fsys, found), "old absent", "old new", "new absent")
 }

@@ -27,7 +27,7 @@
 //
 // FailSync simulates a failed sync on Linux: the page cache shows data that never reached the disk.
 //
-// The method Rot flips one bit of a file, as a failing disk does. Package faultfs makes calls fail, and can be used on
+// Rot flips one bit of a file, as a failing disk does. Package faultfs makes calls fail, and can be used on
 // top of this package.
 //
 // Not simulated: bytes torn inside a sector, unreadable sectors, disks that report a sync before it is done, and links.

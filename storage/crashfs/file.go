@@ -11,7 +11,7 @@ import (
 // empty pages.
 const maxFileBytes = 1 << 34
 
-// The type file is an open file. It stays usable after its name is removed, as on Unix.
+// file is an open file. It stays usable after its name is removed, as on Unix.
 type file struct {
 	fs       *FS
 	node     *node
@@ -20,7 +20,7 @@ type file struct {
 	closed   bool
 }
 
-// usable() returns an error if the operation op is not allowed on the file. upTo is the offset or the size that the caller
+// usable returns an error if the operation op is not allowed on the file. upTo is the offset or the size that the caller
 // of the operation has passed, or 0.
 func (f *file) usable(op string, writing bool, upTo int64) error {
 	switch {

@@ -77,7 +77,7 @@ func (f *FS) OpenFiles() int {
 	return f.open
 }
 
-// change() runs op, and counts a step if op returns true.
+// change runs op, and counts a step if op returns true.
 func (f *FS) change(op func() (bool, error)) error {
 	f.mu.Lock()
 	if f.off {
@@ -99,7 +99,7 @@ func (f *FS) change(op func() (bool, error)) error {
 	return err
 }
 
-// inspect() runs op, which must not change anything.
+// inspect runs op, which must not change anything.
 func (f *FS) inspect(op func() error) error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
@@ -113,7 +113,7 @@ func pathError(op, name string, err error) error {
 	return &fs.PathError{Op: op, Path: name, Err: err}
 }
 
-// elements() splits a path into its names. The root has none.
+// elements splits a path into its names. The root has none.
 func elements(name string) []string {
 	clean := path.Clean("/" + name)
 	if clean == "/" {
@@ -122,7 +122,7 @@ func elements(name string) []string {
 	return strings.Split(clean[1:], "/")
 }
 
-// find() returns the node at the given path.
+// find returns the node at the given path.
 func (f *FS) find(name string) (*node, error) {
 	n := f.root
 	for _, element := range elements(name) {
@@ -136,7 +136,7 @@ func (f *FS) find(name string) (*node, error) {
 	return n, nil
 }
 
-// parent() returns the directory of a path, and the last element of the path.
+// parent returns the directory of a path, and the last element of the path.
 func (f *FS) parent(name string) (dir *node, base string, err error) {
 	all := elements(name)
 	if len(all) == 0 {
@@ -149,7 +149,7 @@ func (f *FS) parent(name string) (dir *node, base string, err error) {
 	return dir, all[len(all)-1], err
 }
 
-// set() creates, removes or renames a file or directory. A rename has two changes, and both are durable once either
+// set creates, removes or renames a file or directory. A rename has two changes, and both are durable once either
 // directory is synced. endedNode is the node that the changes remove or replace, or nil.
 func (f *FS) set(endedNode *node, changes ...nameChange) {
 	for _, c := range changes {

@@ -13,7 +13,7 @@ const (
 
 type page [pageBytes]byte
 
-// The type node is a file or a directory. entries is nil in a file.
+// node is a file or a directory. entries is nil in a file.
 type node struct {
 	// For a directory: the current names, and the durable names.
 	entries, durable map[string]*node
@@ -30,10 +30,10 @@ type node struct {
 	changes     int64 // writes and truncations so far
 }
 
-// modified() returns a time that changes with each write and truncation. The package has no clock.
+// modified returns a time that changes with each write and truncation. The package has no clock.
 func (n *node) modified() time.Time { return time.Unix(n.changes, 0) }
 
-// The type edit is a write at position off, or a truncation. size is the file's size after the edit.
+// edit is a write at position off, or a truncation. size is the file's size after the edit.
 type edit struct {
 	truncation bool
 	off        int64
@@ -43,7 +43,7 @@ type edit struct {
 
 func newDir() *node { return &node{entries: map[string]*node{}, durable: map[string]*node{}} }
 
-// holds() returns whether dir is the directory n or one of its subdirectories, at any depth.
+// holds returns whether dir is the directory n or one of its subdirectories, at any depth.
 func (n *node) holds(dir *node) bool {
 	if n == dir {
 		return true
@@ -63,7 +63,7 @@ func (n *node) write(p []byte, off int64) {
 	n.sinceSynced = append(n.sinceSynced, edit{off: off, data: append([]byte(nil), p...), size: n.size})
 }
 
-// place() copies p into the pages.
+// place copies p into the pages.
 func (n *node) place(p []byte, off int64) {
 	for len(p) > 0 {
 		at := off % pageBytes
@@ -72,7 +72,7 @@ func (n *node) place(p []byte, off int64) {
 	}
 }
 
-// own() returns the i-th page for writing. It copies the page if necessary.
+// own returns the i-th page for writing. It copies the page if necessary.
 func (n *node) own(i int) *page {
 	for len(n.pages) <= i {
 		n.pages = append(n.pages, nil)
@@ -144,7 +144,7 @@ func (n *node) failSync() {
 	n.sinceSynced = nil
 }
 
-// read() fills p with the content that begins at a position, and returns the number of bytes.
+// read fills p with the content that begins at a position, and returns the number of bytes.
 func (n *node) read(p []byte, off int64) int {
 	if off >= n.size {
 		return 0
@@ -249,7 +249,7 @@ func (i info) Mode() fs.FileMode {
 	return 0o644
 }
 
-// rot() flips a bit, as a faulty disk does. This does not count as a write, and does not change other file systems that share the page.
+// rot flips a bit, as a faulty disk does. This does not count as a write, and does not change other file systems that share the page.
 func (n *node) rot(at int64) {
 	i := int(at / pageBytes)
 	old, fresh := n.pages[i], new(page)

@@ -57,7 +57,7 @@ func (k Kind) String() string { return kindNames[k] }
 type Rule struct {
 	Kind  Kind
 	Match func(name string) bool // selects files or directories; nil: all. See Base and Under
-	Nth   int                    // number of the first matching call that fails, counted from 1 after Fail(); 0 means 1
+	Nth   int                    // number of the first matching call that fails, counted from 1 after Fail; 0 means 1
 	Times int                    // number of calls that fail, beginning with the n-th; 0 means 1, negative: no limit
 	Err   error                  // error of the calls; nil means EIO
 	Short int                    // number of bytes that a failing write still writes
@@ -183,7 +183,7 @@ func (g *Gate) Arrived() <-chan struct{} { return g.arrived }
 // Release lets all syncs pass, now and later. A second call does nothing.
 func (g *Gate) Release() { g.once.Do(func() { close(g.released) }) }
 
-// call() counts a call, and returns the rule that makes it fail, or nil.
+// call counts a call, and returns the rule that makes it fail, or nil.
 func (f *FS) call(k Kind, name string) *activeRule {
 	f.mu.Lock()
 	f.calls[k]++
@@ -225,7 +225,7 @@ func (f *FS) call(k Kind, name string) *activeRule {
 	return failing
 }
 
-// check() counts a call that is not a write. It returns an error if a rule makes the call fail.
+// check counts a call that is not a write. It returns an error if a rule makes the call fail.
 func (f *FS) check(k Kind, name string) error {
 	if r := f.call(k, name); r != nil {
 		return &fs.PathError{Op: k.String(), Path: name, Err: r.Err}
@@ -233,7 +233,7 @@ func (f *FS) check(k Kind, name string) error {
 	return nil
 }
 
-// take() reserves free space for a file that grows. It returns the number of reserved bytes, which can be smaller than the requested
+// take reserves free space for a file that grows. It returns the number of reserved bytes, which can be smaller than the requested
 // number.
 func (f *FS) take(grow int64) int64 {
 	f.mu.Lock()
@@ -260,7 +260,7 @@ func (f *FS) limited() bool {
 	return f.free >= 0
 }
 
-// size() returns the size of a file, or of all files in a directory.
+// size returns the size of a file, or of all files in a directory.
 func (f *FS) size(name string) int64 {
 	if !f.limited() {
 		return 0

@@ -82,7 +82,7 @@ func Bytes(text string) (int64, error) {
 	return n, nil
 }
 
-// sum() adds up a sequence of numbers with units, such as 1h30m, and rounds the sum down.
+// sum adds up a sequence of numbers with units, such as 1h30m, and rounds the sum down.
 func sum(text string, units map[string]int64) (int64, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	if text == "" || len(text) > 64 {

@@ -56,7 +56,7 @@ func (a *testAuthority) issue(t *testing.T, name string, hosts ...string) Issued
 	return issued
 }
 
-// store() returns the path of a new PEM file with a private key and its certificate.
+// store returns the path of a new PEM file with a private key and its certificate.
 func (a *testAuthority) store(t *testing.T, name string, hosts ...string) string {
 	t.Helper()
 	issued := a.issue(t, name, hosts...)
@@ -90,7 +90,7 @@ func open(t *testing.T, cfg Config) *Source {
 	return s
 }
 
-// connect() connects a client to a listener with the name "localhost", and exchanges one byte. It returns what the
+// connect connects a client to a listener with the name "localhost", and exchanges one byte. It returns what the
 // listener knows of the connection, and the errors of both sides.
 func connect(t *testing.T, listener *Source, client *tls.Config) (atServer tls.ConnectionState, serverErr, clientErr error) {
 	t.Helper()
@@ -137,7 +137,7 @@ func socketPair(t *testing.T) (near, far net.Conn) {
 	return near, far
 }
 
-// insisting() makes a client send its certificate to every listener that asks for one. By default, a client of crypto/tls
+// insisting makes a client send its certificate to every listener that asks for one. By default, a client of crypto/tls
 // sends no certificate unless the listener names its authority.
 func insisting(client *tls.Config) *tls.Config {
 	if len(client.Certificates) > 0 {

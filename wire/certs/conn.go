@@ -90,7 +90,7 @@ func awaitTurn(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	}
 }
 
-// The type socket carries the records of a Conn. It can collect records, and write them together. crypto/tls writes a record in
+// socket carries the records of a Conn. It can collect records, and write them together. crypto/tls writes a record in
 // one call. The mutex is needed because Read and Close of the Conn may also write records, while another goroutine is in
 // Conn.Write.
 type socket struct {
@@ -133,14 +133,14 @@ func (w *socket) endTurn() {
 	}
 }
 
-// collect() makes Write keep the TLS records in memory, until send() writes them together.
+// collect makes Write keep the TLS records in memory, until send writes them together.
 func (w *socket) collect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.collected = wire.NewBuffer(collectedBytes)
 }
 
-// send() writes the collected records.
+// send writes the collected records.
 func (w *socket) send() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

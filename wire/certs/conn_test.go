@@ -90,7 +90,7 @@ type slowSigner struct {
 	now, most int
 }
 
-// count() adds a signature that begins, or removes one that has ended.
+// count adds a signature that begins, or removes one that has ended.
 func (s *slowSigner) count(change int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -67,7 +67,7 @@ var (
 	email = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 1}
 )
 
-// part() returns an attribute whose value has the given ASN.1 tag, which says what type of text it is.
+// part returns an attribute whose value has the given ASN.1 tag, which says what type of text it is.
 func part(key asn1.ObjectIdentifier, tag int, value string) attribute {
 	return attribute{key, asn1.RawValue{Tag: tag, Bytes: []byte(value)}}
 }

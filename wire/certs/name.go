@@ -12,7 +12,7 @@ import (
 // maxName is the largest size of a distinguished name in bytes.
 const maxName = 4 << 10
 
-// The type attribute is one part of a distinguished name, such as CN=app.
+// attribute is one part of a distinguished name, such as CN=app.
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue

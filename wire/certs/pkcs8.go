@@ -179,7 +179,7 @@ func decryptBlocks(block cipher.Block, iv, data []byte) ([]byte, error) {
 	return plain[:len(plain)-padding], nil
 }
 
-// key() derives a key from a password, as RFC 7292 defines it in appendix B.2 for SHA-1. purpose is forKey for a key, or forIV
+// key derives a key from a password, as RFC 7292 defines it in appendix B.2 for SHA-1. purpose is forKey for a key, or forIV
 // for an initialisation vector.
 func (p pkcs12Parameters) key(password string, purpose byte, length int) []byte {
 	const blockBytes = 64

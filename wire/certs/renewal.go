@@ -20,10 +20,10 @@ const (
 	maxWarning = 7 * 24 * time.Hour
 )
 
-// The type files has the contents of a source's files at one time.
+// files has the contents of a source's files at one time.
 type files struct{ keyStore, trustStore [][]byte }
 
-// The type version identifies the contents of a source's files.
+// version identifies the contents of a source's files.
 type version [sha256.Size]byte
 
 func (f files) version() version {
@@ -112,7 +112,7 @@ func (s *Source) use(m *material, f files) {
 	s.problem.Store(nil)
 }
 
-// place() returns where the certificates are, for the log.
+// place returns where the certificates are, for the log.
 func (s *Source) place() string {
 	if s.cfg.KeyStore.isSet() {
 		return s.cfg.KeyStore.place()
@@ -131,7 +131,7 @@ func (s *Store) canBeReadAgain() bool {
 	return true
 }
 
-// The type expiring says how close a certificate is to its expiry.
+// expiring says how close a certificate is to its expiry.
 type expiring int
 
 const (

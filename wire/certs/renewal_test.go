@@ -28,7 +28,7 @@ func (l *testLog) Write(line []byte) (int, error) {
 	return l.lines.Write(line)
 }
 
-// take() returns the lines since the last call.
+// take returns the lines since the last call.
 func (l *testLog) take() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +36,7 @@ func (l *testLog) take() string {
 	return l.lines.String()
 }
 
-// The type watched is a listener whose certificate is in two files, as in Kubernetes.
+// watched is a listener whose certificate is in two files, as in Kubernetes.
 type watched struct {
 	*Source
 	log       *testLog

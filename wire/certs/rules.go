@@ -25,7 +25,7 @@ type rule struct {
 	ignoresCase bool
 }
 
-// The type piece is a part of a replacement: a text, or a group of the pattern.
+// piece is a part of a replacement: a text, or a group of the pattern.
 type piece struct {
 	text  string
 	group int // used if text is ""
@@ -204,7 +204,7 @@ func parseReplacement(replacement string, pattern *regexp.Regexp) ([]piece, erro
 	return pieces, nil
 }
 
-// user() returns the name of the user for a distinguished name.
+// user returns the name of the user for a distinguished name.
 func (r Rules) user(name string) (string, error) {
 	if len(r) == 0 {
 		return name, nil
@@ -224,7 +224,7 @@ const (
 	foldToASCII = "\u017f\u212a"
 )
 
-// apply() returns the result of a rule, or false if the rule does not match the whole name.
+// apply returns the result of a rule, or false if the rule does not match the whole name.
 func (r rule) apply(name string) (string, bool) {
 	if r.pattern == nil {
 		return name, true

@@ -57,7 +57,7 @@ type Password struct {
 	Value   wire.Secret
 }
 
-// explain() replaces errWrongPassword by an error that says how to correct the setting. It returns other errors unchanged.
+// explain replaces errWrongPassword by an error that says how to correct the setting. It returns other errors unchanged.
 func (p Password) explain(what string, err error) error {
 	switch {
 	case !errors.Is(err, errWrongPassword):
@@ -123,7 +123,7 @@ func ParseClient(settings map[string]string) (Config, error) {
 	return cfg, nil
 }
 
-// setting() returns a value without space around it. It is not used for passwords, because they must keep their space.
+// setting returns a value without space around it. It is not used for passwords, because they must keep their space.
 func setting(settings map[string]string, key string) string { return strings.TrimSpace(settings[key]) }
 
 func parse(settings map[string]string) (Config, error) {
@@ -190,7 +190,7 @@ func parseTrustStore(settings map[string]string) (Store, error) {
 	return store, nil
 }
 
-// list() splits the value of a setting at its commas.
+// list splits the value of a setting at its commas.
 //
 // Kafka: a location is one file. Here it may be several PEM files, because Kubernetes keeps key and certificate apart: tls.crt,tls.key.
 func list(settings map[string]string, key string) []string {

@@ -30,7 +30,7 @@ type Source struct {
 	expiring expiring   // what the log already says about the expiry of the present certificate
 }
 
-// The type material is what a source has read from its files. It never changes.
+// material is what a source has read from its files. It never changes.
 type material struct {
 	certificate *tls.Certificate // nil without a key store
 	trusted     *x509.CertPool   // nil without a trust store

@@ -17,7 +17,7 @@ import (
 // system trusts need 300 KB.
 const maxFileBytes = 4 << 20
 
-// The type entries has the private keys and certificates of a store.
+// entries has the private keys and certificates of a store.
 type entries struct {
 	keys         []crypto.Signer
 	certificates []*x509.Certificate
@@ -34,7 +34,7 @@ func (e *entries) addCertificate(der []byte) {
 	e.certificates = append(e.certificates, certificate)
 }
 
-// place() returns where a store is, for error messages.
+// place returns where a store is, for error messages.
 func (s *Store) place() string {
 	if len(s.Files) == 0 {
 		return s.Setting
@@ -42,7 +42,7 @@ func (s *Store) place() string {
 	return s.Setting + ": " + strings.Join(s.Files, " and ")
 }
 
-// read() returns the content of the store's files. If the configuration has the certificates themselves instead of files, it
+// read returns the content of the store's files. If the configuration has the certificates themselves instead of files, it
 // returns their text.
 func (s *Store) read() ([][]byte, error) {
 	if s.Text.Reveal() != "" {
@@ -74,7 +74,7 @@ func readFile(path string) ([]byte, error) {
 	return content, nil
 }
 
-// parse() returns the content of all files of the store in one result: private keys with their certificates or, for a trust
+// parse returns the content of all files of the store in one result: private keys with their certificates or, for a trust
 // store, trusted certificates.
 func (s *Store) parse(contents [][]byte, trusted bool) (entries, error) {
 	var all entries
@@ -141,7 +141,7 @@ func (s *Store) parseKeyStore(contents [][]byte) (*tls.Certificate, error) {
 	return best, nil
 }
 
-// pair() returns the certificate of a private key with its chain, or nil if there is none. In the chain, the certificate of
+// pair returns the certificate of a private key with its chain, or nil if there is none. In the chain, the certificate of
 // each issuer follows the one that it has signed. The other intermediate certificates come last. Clients may need them: for
 // example, issuers A and B have signed the same authority, and a client trusts only B.
 func (e *entries) pair(key crypto.Signer) *tls.Certificate {

@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type waitingBroker is a broker that waits for the election of a controller. It counts the changes that it gets.
+// waitingBroker is a broker that waits for the election of a controller. It counts the changes that it gets.
 type waitingBroker struct {
 	*nativetest.Broker
 	changes *atomic.Int32
@@ -50,7 +50,7 @@ func (b waitingBroker) WriteMarkers(ctx context.Context, q *wire.WriteMarkers) w
 	return b.Broker.WriteMarkers(ctx, q)
 }
 
-// The type cutOffBroker is a broker that has lost its connections to the other brokers, so it knows no controller.
+// cutOffBroker is a broker that has lost its connections to the other brokers, so it knows no controller.
 type cutOffBroker struct{ waitingBroker }
 
 func (b cutOffBroker) View() wire.View { return withoutController{b.Broker.View()} }
@@ -64,7 +64,7 @@ type wholeBroker interface {
 	native.Forwarder
 }
 
-// replace() makes the broker b serve an address of the test network. Call it before a client connects to this address.
+// replace makes the broker b serve an address of the test network. Call it before a client connects to this address.
 func (n *network) replace(addr string, b wholeBroker) {
 	n.servers[addr] = native.New(native.DefaultConfig(), b, b, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
 }

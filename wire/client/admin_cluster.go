@@ -90,7 +90,7 @@ func (cl *Client) ElectLeaders(ctx context.Context, unclean bool, partitions ...
 }
 
 // Reassign starts or cancels reassignments. The outcomes are in the order of the arguments. A reassignment continues in the background.
-// The method Reassignments lists the partitions whose reassignment has not ended.
+// Reassignments lists the partitions whose reassignment has not ended.
 func (cl *Client) Reassign(ctx context.Context, reassignments ...Reassignment) ([]PartitionOutcome, error) {
 	var reply wire.PartitionOutcomes
 	err := cl.askForChange(ctx, wire.KindAlterReassignments, &wire.AlterReassignments{Partitions: reassignments}, &reply)

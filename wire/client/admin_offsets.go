@@ -120,8 +120,8 @@ func timeOf(timestamp int64) time.Time {
 const maxLeaderAttempts = 10
 
 // askMany sends n queries, in requests of at most maxOffsetsAsked queries. It repeats a query if a new leader may be able to
-// answer it. topicOf() returns the topic of a query. resolve() receives the id of this topic, or an error; after an error,
-// askMany does not send the query. ask() sends the queries with the given indexes, and returns an error or nil for each query.
+// answer it. topicOf returns the topic of a query. resolve receives the id of this topic, or an error; after an error,
+// askMany does not send the query. ask sends the queries with the given indexes, and returns an error or nil for each query.
 func (cl *Client) askMany(ctx context.Context, n int,
 	topicOf func(i int) string, resolve func(i int, id wire.TopicID, err error), ask func(part []int) ([]error, error),
 ) error {
@@ -165,7 +165,7 @@ func (cl *Client) askMany(ctx context.Context, n int,
 	return nil
 }
 
-// leaderless() reports whether a retry may succeed: perhaps the partition has no leader yet, or the new leader does not
+// leaderless reports whether a retry may succeed: perhaps the partition has no leader yet, or the new leader does not
 // know its high watermark yet.
 func leaderless(err error) bool {
 	return staleMetadata(err) && wire.Code(err) != wire.UnknownTopicOrPartition || errors.Is(err, wire.OffsetNotAvailable)
@@ -194,7 +194,7 @@ func (cl *Client) lookUp(ctx context.Context, names []string) (map[string]*wire.
 	return topics, nil
 }
 
-// pick() returns the elements with the given indexes.
+// pick returns the elements with the given indexes.
 func pick[T any](list []T, numbers []int) []T {
 	picked := make([]T, len(numbers))
 	for n, i := range numbers {

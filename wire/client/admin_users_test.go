@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// authenticates() reports whether the user alice can authenticate with a password. It fails the test if some mechanisms accept
+// authenticates reports whether the user alice can authenticate with a password. It fails the test if some mechanisms accept
 // the password and others do not.
 func authenticates(t *testing.T, b *nativetest.Broker, password string) bool {
 	t.Helper()

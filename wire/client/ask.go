@@ -70,7 +70,7 @@ func noAnswer(ctx context.Context, addrs []string) error {
 	return fmt.Errorf("%w: no answer from %s", ctx.Err(), listAddrs(addrs))
 }
 
-// The type outcome is the answer to a request, or the error instead of it.
+// outcome is the answer to a request, or the error instead of it.
 type outcome struct {
 	addr  string
 	frame wire.Frame // a copy
@@ -133,7 +133,7 @@ func (cl *Client) anyConn(ctx context.Context) (*conn, error) {
 	return nil, unreachable(addrs, last)
 }
 
-// retry() calls try() until it returns nil or a permanent error, or until ctx ends. If ctx ends, the error also wraps
+// retry calls try until it returns nil or a permanent error, or until ctx ends. If ctx ends, the error also wraps
 // the latest temporary failure.
 func (cl *Client) retry(ctx context.Context, try func() error) error {
 	var last error
@@ -155,7 +155,7 @@ func (cl *Client) retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// candidates() returns the addresses of all known brokers. Connected brokers that answer pings come first, then brokers without a
+// candidates returns the addresses of all known brokers. Connected brokers that answer pings come first, then brokers without a
 // known problem. Last come brokers that are fenced, that do not answer pings, or to which the client cannot connect.
 func (cl *Client) candidates() []string {
 	connected, known, doubtful := cl.ranked()
@@ -208,8 +208,8 @@ func (cl *Client) ranked() (connected, known, doubtful []string) {
 	return connected, known, doubtful
 }
 
-// askLeader calls try() with a connection to the leader of a partition, and repeats the call after temporary errors until ctx
-// ends. try() must send the request, and return the error in the answer. If the answer names a leader, try() must also return this leader.
+// askLeader calls try with a connection to the leader of a partition, and repeats the call after temporary errors until ctx
+// ends. try must send the request, and return the error in the answer. If the answer names a leader, try must also return this leader.
 func (cl *Client) askLeader(ctx context.Context, name string, partition int32,
 	try func(ctx context.Context, c *conn, t *topic) (wire.LeaderHint, error),
 ) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// broker() starts an in-memory broker for an example, with a topic "clicks" that has a record for each value.
+// broker starts an in-memory broker for an example, with a topic "clicks" that has a record for each value.
 func broker(values ...string) (addr string, stop func()) {
 	b := nativetest.New()
 	b.CreateTopic("clicks", 1)
@@ -37,7 +37,7 @@ func broker(values ...string) (addr string, stop func()) {
 	return addr, stop
 }
 
-// start() makes a broker reachable over TCP until stop() is called.
+// start makes a broker reachable over TCP until stop is called.
 func start(b *nativetest.Broker) (addr string, stop func()) { return startWith(b, native.Metrics{}) }
 
 func startWith(b *nativetest.Broker, metrics native.Metrics) (addr string, stop func()) {
@@ -57,7 +57,7 @@ func startWith(b *nativetest.Broker, metrics native.Metrics) (addr string, stop 
 	}
 }
 
-// serve() makes a broker reachable over TCP until the test ends.
+// serve makes a broker reachable over TCP until the test ends.
 func serve(t testing.TB, b *nativetest.Broker) (addr string) {
 	t.Helper()
 	addr, stop := start(b)
@@ -65,7 +65,7 @@ func serve(t testing.TB, b *nativetest.Broker) (addr string) {
 	return addr
 }
 
-// connect() returns a client that is closed when the test ends.
+// connect returns a client that is closed when the test ends.
 func connect(t testing.TB, addrs ...string) *client.Client {
 	t.Helper()
 	c, err := client.New(addrs...)

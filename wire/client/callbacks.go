@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 )
 
-// The type callbacks is a queue of functions. put() appends a function to the queue. run() calls the functions in order, on a
-// goroutine of its own. So the caller of put() may hold locks, and a callback may call the client. Client methods that wait for
-// callbacks first check inCallback(), because a callback must not wait for itself.
+// callbacks is a queue of functions. put appends a function to the queue. run calls the functions in order, on a
+// goroutine of its own. So the caller of put may hold locks, and a callback may call the client. Client methods that wait for
+// callbacks first check inCallback, because a callback must not wait for itself.
 type callbacks struct {
-	limit int // maximum length of the queue, at which put() drops the oldest callback; 0 for no limit
+	limit int // maximum length of the queue, at which put drops the oldest callback; 0 for no limit
 
 	mu      sync.Mutex
 	changed sync.Cond
@@ -33,7 +33,7 @@ func (c *callbacks) put(f func()) {
 	c.changed.Signal()
 }
 
-// close() makes run() return after it has called all functions in the queue.
+// close makes run return after it has called all functions in the queue.
 func (c *callbacks) close() {
 	c.mu.Lock()
 	c.closed = true
@@ -79,7 +79,7 @@ type callbackCalls struct {
 
 var lastCallbackNumber atomic.Uint32
 
-// call() runs a callback, with the number in the call stack.
+// call runs a callback, with the number in the call stack.
 func (c *callbackCalls) call(f func()) {
 	if c.number == 0 {
 		c.number = lastCallbackNumber.Add(1)
@@ -95,7 +95,7 @@ func (c *callbackCalls) areCallers() bool { return c.running.Load() && c.onStack
 
 // onStack reports whether the number is in the call stack.
 func (c *callbackCalls) onStack() bool {
-	var found uint32 // the number read so far: each call of digit0() or digit1() adds a binary digit
+	var found uint32 // the number read so far: each call of digit0 or digit1 adds a binary digit
 	var callers [64]uintptr
 	for skip := 0; ; skip += len(callers) {
 		n := runtime.Callers(skip, callers[:])
@@ -122,8 +122,8 @@ func (c *callbackCalls) onStack() bool {
 	}
 }
 
-// numbered() makes one call of digit0() or digit1() for each binary digit of number, beginning with the last digit. The
-// innermost call runs f().
+// numbered makes one call of digit0 or digit1 for each binary digit of number, beginning with the last digit. The
+// innermost call runs f.
 //
 //go:noinline
 func numbered(number uint32, f func()) { nextDigit(number, f) }

@@ -2,7 +2,7 @@ package client
 
 import "testing"
 
-// BenchmarkInCallback measures inCallback(), which reports whether its caller runs inside a callback. In the benchmark "idle",
+// BenchmarkInCallback measures inCallback, which reports whether its caller runs inside a callback. In the benchmark "idle",
 // no callback runs. In the benchmark "running", a callback runs on another goroutine.
 func BenchmarkInCallback(b *testing.B) {
 	var c callbacks

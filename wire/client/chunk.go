@@ -11,13 +11,13 @@ import (
 // maxDecompressedBytes limits the size of one batch after decompression.
 const maxDecompressedBytes = 256 << 20
 
-// The type chunk is a sequence of fetched record batches of one partition. It decompresses and parses a batch when its first record
+// chunk is a sequence of fetched record batches of one partition. It decompresses and parses a batch when its first record
 // is taken.
 type chunk struct {
 	topic     string
 	partition int32
 	bytes     []byte
-	count     int    // number of records that take() has not returned yet, according to the headers of the batches
+	count     int    // number of records that take has not returned yet, according to the headers of the batches
 	next      Offset // next record to return; smaller offsets are skipped
 	reader    record.Reader
 	open      bool   // reader is inside a batch
@@ -27,7 +27,7 @@ type chunk struct {
 	scratch   record.Record
 }
 
-// take() appends the next records to the given list, and returns the list. limit is the maximum number of new records. If
+// take appends the next records to the given list, and returns the list. limit is the maximum number of new records. If
 // take adds fewer records and returns no error, the chunk is empty. After an error, c.next has the offset that could
 // not be read.
 func (c *chunk) take(list []Record, limit int) ([]Record, error) {

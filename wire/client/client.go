@@ -111,7 +111,7 @@ type Client struct {
 	closed      bool
 }
 
-// The type subscriber is a producer or consumer that waits for a change. The client notifies it of new metadata, and of
+// subscriber is a producer or consumer that waits for a change. The client notifies it of new metadata, and of
 // connections that were made or lost. Its methods must not block.
 type subscriber interface {
 	clusterChanged()
@@ -218,7 +218,7 @@ func (cl *Client) notifySubscribers() {
 	}
 }
 
-// The type link is the client's state for one address: a connection, a dial, or a pause before the next dial.
+// link is the client's state for one address: a connection, a dial, or a pause before the next dial.
 type link struct {
 	conn         *conn
 	dialing      chan struct{} // closed when the present dial ends; nil without one
@@ -364,8 +364,8 @@ func (cl *Client) connectProblem(addr string, at time.Time) (time.Duration, erro
 // Usually the partition gets another leader before that time.
 const relayAfter = time.Second
 
-// relay() returns a connection to another broker if the broker at addr has been unreachable for relayAfter. The other broker
-// forwards requests to the leader. relay() returns nil if no other broker is connected.
+// relay returns a connection to another broker if the broker at addr has been unreachable for relayAfter. The other broker
+// forwards requests to the leader. relay returns nil if no other broker is connected.
 func (cl *Client) relay(addr string, at time.Time) *conn {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -388,7 +388,7 @@ func (cl *Client) relay(addr string, at time.Time) *conn {
 	return nil
 }
 
-// backoff() returns the pause after this number of failures in a row. The first pauses are short, since a partition usually
+// backoff returns the pause after this number of failures in a row. The first pauses are short, since a partition usually
 // has a new leader within a few tenths of a second. The pauses grow during a long outage.
 func (cl *Client) backoff(failures int) time.Duration {
 	d := cl.cfg.RetryBackoff << min(max(failures-1, 0)/failuresPerDoubling, 16)
@@ -400,7 +400,7 @@ func (cl *Client) backoff(failures int) time.Duration {
 
 const failuresPerDoubling = 10
 
-// pause() waits for the duration that backoff() returns, or until ctx or the client ends.
+// pause waits for the duration that backoff returns, or until ctx or the client ends.
 func (cl *Client) pause(ctx context.Context, failures int) error {
 	timer := time.NewTimer(cl.backoff(failures))
 	defer timer.Stop()

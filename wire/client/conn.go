@@ -45,7 +45,7 @@ func (e *unreachableError) Error() string {
 
 func (e *unreachableError) Unwrap() []error { return []error{errConnection, e.err} }
 
-// unreachable() returns the error after an attempt to connect to each of addrs. lastErr is the error of the last attempt.
+// unreachable returns the error after an attempt to connect to each of addrs. lastErr is the error of the last attempt.
 func unreachable(addrs []string, lastErr error) error {
 	if one := (*unreachableError)(nil); errors.As(lastErr, &one) {
 		return &unreachableError{addrs, one.err}
@@ -78,7 +78,7 @@ func (e *wrongPortError) Unwrap() []error { return []error{ErrNotTroupe, e.err} 
 // request. So a web server answers with an error at once, and does not wait for more.
 const greetingCorrelation = 0x0d0a0d0a
 
-// The type conn is a connection to one broker. Any goroutine may send. A writer goroutine combines queued requests into few writes,
+// conn is a connection to one broker. Any goroutine may send. A writer goroutine combines queued requests into few writes,
 // a reader goroutine passes each answer to the sender of its request, and a third goroutine (conn_watch.go) detects a dead broker.
 type conn struct {
 	cfg     *Config
@@ -107,14 +107,14 @@ type connOwner interface {
 	connSlow()  // called repeatedly while an answer is overdue
 }
 
-// The type request is a request that has no answer yet.
+// request is a request that has no answer yet.
 type request struct {
 	kind wire.Kind
 	at   time.Time // when it was queued
 	done func(wire.Frame, error)
 }
 
-// The type outgoing is a frame to write. The payload is not copied.
+// outgoing is a frame to write. The payload is not copied.
 type outgoing struct {
 	head    []byte
 	payload []byte
@@ -122,7 +122,7 @@ type outgoing struct {
 	urgent  bool                    // a ping, which may use roomForPings
 }
 
-// dial() connects to a broker and exchanges greetings. It adds the connection's goroutines to tasks.
+// dial connects to a broker and exchanges greetings. It adds the connection's goroutines to tasks.
 func dial(ctx context.Context, cfg *Config, addr string, tasks *sync.WaitGroup, owner connOwner) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.DialTimeout)
 	defer cancel()
@@ -246,14 +246,14 @@ func parseAnswer(f wire.Frame, want wire.Kind, m wire.Message) error {
 	}
 }
 
-// send() queues a request and never blocks. Unless send() returns an error, the reader goroutine calls done() exactly once:
+// send queues a request and never blocks. Unless send returns an error, the reader goroutine calls done exactly once:
 // with the answer, or with an error that wraps errConnection. The callback must not block. The frame is only valid until
-// done() returns, unless it has at least ownFrameBytes.
+// done returns, unless it has at least ownFrameBytes.
 func (c *conn) send(kind wire.Kind, m wire.Message, payload []byte, done func(wire.Frame, error)) error {
 	return c.enqueue(kind, m, payload, done, withAnswer)
 }
 
-// sendOnly queues a request to which the broker sends no answer. done() is called once the request is written, or with
+// sendOnly queues a request to which the broker sends no answer. done is called once the request is written, or with
 // an error if the connection ends first.
 func (c *conn) sendOnly(kind wire.Kind, m wire.Message, payload []byte, done func(wire.Frame, error)) error {
 	return c.enqueue(kind, m, payload, done, withoutAnswer)
@@ -291,7 +291,7 @@ func (c *conn) enqueue(kind wire.Kind, m wire.Message, payload []byte, done func
 	return nil
 }
 
-// ask() sends a request and waits for its answer or for the end of ctx. After an error the content of reply is undefined.
+// ask sends a request and waits for its answer or for the end of ctx. After an error the content of reply is undefined.
 func (c *conn) ask(ctx context.Context, kind wire.Kind, req, reply wire.Message) error {
 	f, err := c.exchange(ctx, kind, req)
 	if err != nil {
@@ -300,7 +300,7 @@ func (c *conn) ask(ctx context.Context, kind wire.Kind, req, reply wire.Message)
 	return parseAnswer(f, kind, reply)
 }
 
-// exchange() sends a request and waits for its answer or for the end of ctx. It returns a copy of the answer's frame.
+// exchange sends a request and waits for its answer or for the end of ctx. It returns a copy of the answer's frame.
 func (c *conn) exchange(ctx context.Context, kind wire.Kind, req wire.Message) (wire.Frame, error) {
 	type answer struct {
 		frame wire.Frame
@@ -322,7 +322,7 @@ func (c *conn) exchange(ctx context.Context, kind wire.Kind, req wire.Message) (
 	}
 }
 
-// write() writes queued requests until the connection ends.
+// write writes queued requests until the connection ends.
 func (c *conn) write() {
 	var taken []outgoing
 	var buffers net.Buffers
@@ -358,7 +358,7 @@ func (c *conn) write() {
 	}
 }
 
-// take() removes requests from the queue and returns them. The caller passes an empty list, so that its memory can be
+// take removes requests from the queue and returns them. The caller passes an empty list, so that its memory can be
 // reused. Requests that would exceed the broker's limit of unanswered requests stay in the queue. At this limit the
 // broker stops reading, so it would not answer pings either.
 func (c *conn) take(list []outgoing) []outgoing {
@@ -386,7 +386,7 @@ func (c *conn) take(list []outgoing) []outgoing {
 // roomForPings is the part of the broker's limit of unanswered requests that only pings may use.
 const roomForPings = 8
 
-// requeue() returns unwritten requests to the queue, where failPending fails them.
+// requeue returns unwritten requests to the queue, where failPending fails them.
 func (c *conn) requeue(taken []outgoing) {
 	c.mu.Lock()
 	c.queue = append(c.queue, taken...)
@@ -428,7 +428,7 @@ func (c *conn) read(frames *wire.FrameReader) error {
 	}
 }
 
-// fail() closes the connection. The reader then fails the pending requests.
+// fail closes the connection. The reader then fails the pending requests.
 func (c *conn) fail(err error) {
 	c.mu.Lock()
 	if c.err == nil {
@@ -441,7 +441,7 @@ func (c *conn) fail(err error) {
 }
 
 // failPending fails every request that waits for an answer, oldest first. Then it fails the queued requests of
-// sendOnly().
+// sendOnly.
 func (c *conn) failPending() {
 	c.mu.Lock()
 	pending, queue, err := c.pending, c.queue, c.err
@@ -457,7 +457,7 @@ func (c *conn) failPending() {
 	}
 }
 
-// live() reports whether the connection is open.
+// live reports whether the connection is open.
 func (c *conn) live() bool {
 	select {
 	case <-c.life.Done():

@@ -15,7 +15,7 @@ import (
 // watchesPerPing is the number of checks for overdue answers in each PingInterval.
 const watchesPerPing = 4
 
-// watch() sends pings, and closes the connection if the broker does not answer a ping in time.
+// watch sends pings, and closes the connection if the broker does not answer a ping in time.
 func (c *conn) watch() {
 	pingTimeout := max(c.cfg.DeadAfter-c.cfg.PingInterval, c.cfg.PingInterval) // time to answer a ping
 	every := c.cfg.PingInterval / watchesPerPing
@@ -57,7 +57,7 @@ func (c *conn) markReceived(at time.Time) { c.received.Store(int64(at.Sub(c.bega
 // matter.
 func (c *conn) lastReceived() time.Time { return c.began.Add(time.Duration(c.received.Load())) }
 
-// overdue() reports whether a produce request or a ping has waited for its answer for at least PingInterval. The client
+// overdue reports whether a produce request or a ping has waited for its answer for at least PingInterval. The client
 // then refreshes its metadata, because the partitions of the broker may have other leaders by now.
 func (c *conn) overdue(at time.Time) bool {
 	c.mu.Lock()
@@ -70,7 +70,7 @@ func (c *conn) overdue(at time.Time) bool {
 	return false
 }
 
-// silent() reports whether the broker has left a ping unanswered for half a PingInterval. The client sends the ping after one PingInterval
+// silent reports whether the broker has left a ping unanswered for half a PingInterval. The client sends the ping after one PingInterval
 // without a frame, so the limit is 1.5 intervals in total. The client prefers other brokers to a silent one.
 func (c *conn) silent(at time.Time) bool {
 	return at.Sub(c.lastReceived()) > c.cfg.PingInterval*3/2

@@ -24,7 +24,7 @@ import (
 type Consumer struct {
 	client *Client
 	cfg    ConsumerConfig
-	wake   chan struct{} // wakes loop(); capacity 1
+	wake   chan struct{} // wakes loop; capacity 1
 	ready  chan struct{} // wakes Poll; capacity 1
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -32,8 +32,8 @@ type Consumer struct {
 
 	mu          sync.Mutex
 	closed      bool
-	seen        *metadata                       // metadata that assign() has processed
-	known       map[string]bool                 // topics that assign() has found; contains everyTopic once Pattern was applied
+	seen        *metadata                       // metadata that assign has processed
+	known       map[string]bool                 // topics that assign has found; contains everyTopic once Pattern was applied
 	partitions  map[string][]*consumerPartition // by topic and partition number; nil if the consumer does not read the partition
 	order       []*consumerPartition            // all partitions, in the order in which they were added
 	turn        int                             // the partition order[turn] comes first in the next requests
@@ -101,7 +101,7 @@ func (c *Consumer) Poll(ctx context.Context) ([]Record, error) {
 	}
 }
 
-// next() returns the records or the error that Poll can return now.
+// next returns the records or the error that Poll can return now.
 func (c *Consumer) next() (records []Record, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,7 +126,7 @@ func (c *Consumer) next() (records []Record, err error) {
 	return nil, nil
 }
 
-// problem() returns the temporary failure because of which the client is retrying, or nil. A failure of a partition takes
+// problem returns the temporary failure because of which the client is retrying, or nil. A failure of a partition takes
 // precedence over a failure to refresh the metadata.
 func (c *Consumer) problem() error {
 	c.mu.Lock()
@@ -147,7 +147,7 @@ func pollError(why, last error) error {
 	return fmt.Errorf("%w (last error: %w)", why, last)
 }
 
-// signal() wakes the goroutine that reads from c. c has capacity 1, so signals before the next read count as one.
+// signal wakes the goroutine that reads from c. c has capacity 1, so signals before the next read count as one.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -155,7 +155,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// take() returns up to MaxPollRecords records, from one partition after the other. A partition with more records moves to
+// take returns up to MaxPollRecords records, from one partition after the other. A partition with more records moves to
 // the end of c.withRecords, so that the next call begins with another partition.
 func (c *Consumer) take() []Record {
 	records := make([]Record, 0, c.available())
@@ -176,8 +176,8 @@ func (c *Consumer) take() []Record {
 	return records
 }
 
-// available() returns the maximum number of records that take() can return now, according to the headers of the batches. With
-// this number, take() allocates a list that never has to grow. Growing the list would cost more CPU time than parsing
+// available returns the maximum number of records that take can return now, according to the headers of the batches. With
+// this number, take allocates a list that never has to grow. Growing the list would cost more CPU time than parsing
 // the records.
 func (c *Consumer) available() int {
 	n := 0
@@ -233,7 +233,7 @@ func (c *Consumer) Seek(topic string, partition int32, to Start) error {
 	return c.update(topic, partition, func(p *consumerPartition) { p.seek(to) })
 }
 
-// update() calls f() for a partition, and then wakes loop() and Poll().
+// update calls f for a partition, and then wakes loop and Poll.
 func (c *Consumer) update(topic string, partition int32, f func(*consumerPartition)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -274,7 +274,7 @@ func (c *Consumer) Positions() []Position {
 	return list
 }
 
-// loop() sends the requests that the partitions need, again after each change.
+// loop sends the requests that the partitions need, again after each change.
 func (c *Consumer) loop() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -300,7 +300,7 @@ func (c *Consumer) loop() {
 // everyTopic is the key in Consumer.known for Pattern. No topic can have this name.
 const everyTopic = "*"
 
-// assign() adds the partitions in m that the consumer should read and does not read yet.
+// assign adds the partitions in m that the consumer should read and does not read yet.
 func (c *Consumer) assign(m *metadata) {
 	if m.topics == nil {
 		return // the first metadata has not arrived
@@ -333,7 +333,7 @@ func (c *Consumer) assign(m *metadata) {
 	}
 }
 
-// exists() reports whether the consumer can read a topic. If the broker has returned an error for the topic, Poll
+// exists reports whether the consumer can read a topic. If the broker has returned an error for the topic, Poll
 // returns this error, but only once. Poll returns no error while the topic is being created, or while its metadata has not arrived
 // yet.
 func (c *Consumer) exists(name string, t *topic) bool {
@@ -379,8 +379,8 @@ func (c *Consumer) assignTopic(name string, t *topic) {
 	c.known[name] = true
 }
 
-// add() starts to read a partition, unless the consumer reads it already. If the topic was deleted and created again, the
-// old position has no meaning, and add() applies the OutOfRange policy.
+// add starts to read a partition, unless the consumer reads it already. If the topic was deleted and created again, the
+// old position has no meaning, and add applies the OutOfRange policy.
 func (c *Consumer) add(t *topic, index int32, start Start) {
 	list := c.partitions[t.name]
 	for len(list) <= int(index) {

@@ -31,7 +31,7 @@ func (c *Consumer) addAssigned(partitions []assignedPartition) {
 	signal(c.wake)
 }
 
-// withhold() stops reading partitions that the member is about to give back, and keeps their positions.
+// withhold stops reading partitions that the member is about to give back, and keeps their positions.
 func (c *Consumer) withhold(partitions []PartitionName) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

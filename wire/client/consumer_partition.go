@@ -42,7 +42,7 @@ type consumerPartition struct {
 	lastLeader    leadership // leader at the time of the last request
 }
 
-// seek() drops the records and the error that Poll has not returned yet, and continues at another position.
+// seek drops the records and the error that Poll has not returned yet, and continues at another position.
 func (p *consumerPartition) seek(to Start) {
 	p.consumer.errs = slices.DeleteFunc(p.consumer.errs, func(err error) bool {
 		var of *PartitionError
@@ -62,10 +62,10 @@ func (p *consumerPartition) seek(to Start) {
 	p.consumed, p.first, p.resume = p.next, p.next, p.next
 }
 
-// held() reports whether Poll must not return records of the partition.
+// held reports whether Poll must not return records of the partition.
 func (p *consumerPartition) held() bool { return p.paused || p.withheld }
 
-// enqueue() adds the partition to Consumer.withRecords if it has records for Poll.
+// enqueue adds the partition to Consumer.withRecords if it has records for Poll.
 func (p *consumerPartition) enqueue() {
 	if len(p.chunks) > 0 && !p.enqueued && !p.held() {
 		p.enqueued = true
@@ -74,7 +74,7 @@ func (p *consumerPartition) enqueue() {
 	}
 }
 
-// take() returns the given list with more records of the partition, up to MaxPollRecords in total. If a record cannot be read,
+// take returns the given list with more records of the partition, up to MaxPollRecords in total. If a record cannot be read,
 // take returns the records before it, and the partition stops.
 func (p *consumerPartition) take(list []Record) []Record {
 	limit := p.consumer.cfg.MaxPollRecords
@@ -96,7 +96,7 @@ func (p *consumerPartition) take(list []Record) []Record {
 	return list
 }
 
-// stop() stops reading the partition until Seek, and queues the reason for Poll.
+// stop stops reading the partition until Seek, and queues the reason for Poll.
 func (p *consumerPartition) stop(err error) {
 	at, resume := p.consumed, p.resume
 	if known := (*PartitionError)(nil); !errors.As(err, &known) {
@@ -119,7 +119,7 @@ func (p *consumerPartition) outOfRange(err error) {
 	}
 }
 
-// failed() handles a failed request, or an error in its answer.
+// failed handles a failed request, or an error in its answer.
 func (p *consumerPartition) failed(err error, hint wire.LeaderHint) {
 	c := p.consumer
 	switch {
@@ -148,14 +148,14 @@ func (p *consumerPartition) reportRetry(err error) {
 	p.consumer.client.reportState(&p.failureReported, p.topic, p.index, err)
 }
 
-// damaged() reports whether the next record for Poll is corrupt on the broker. The partition then stops, and Poll
+// damaged reports whether the next record for Poll is corrupt on the broker. The partition then stops, and Poll
 // returns the error. The consumer does not wait until the broker has repaired the record. While Poll has earlier
-// records to return, damaged() returns false.
+// records to return, damaged returns false.
 func (p *consumerPartition) damaged(err error) bool {
 	return errors.Is(err, wire.CorruptMessage) && len(p.chunks) == 0
 }
 
-// needs() reports whether the partition needs an offset or records now.
+// needs reports whether the partition needs an offset or records now.
 func (p *consumerPartition) needs(at time.Time, leader leadership) (offset, records bool) {
 	if p.requested || p.stopped || at.Before(p.retryAt) && leader == p.lastLeader {
 		return false, false
@@ -180,7 +180,7 @@ type leaderRequest struct {
 // different times.
 const maxFetches = 4
 
-// request() asks the leaders for the offsets and records that partitions need. It must be called again at the returned time, or earlier
+// request asks the leaders for the offsets and records that partitions need. It must be called again at the returned time, or earlier
 // if something changes.
 func (c *Consumer) request(m *metadata, at time.Time) time.Time {
 	next := at.Add(time.Hour)
@@ -240,7 +240,7 @@ func (c *Consumer) request(m *metadata, at time.Time) time.Time {
 	return next
 }
 
-// unreachable() stores the reason why a broker cannot be reached, and reports it to OnRetry once for each partition.
+// unreachable stores the reason why a broker cannot be reached, and reports it to OnRetry once for each partition.
 func (c *Consumer) unreachable(r *leaderRequest, err error) {
 	if err == nil {
 		return // the first dial has not ended
@@ -299,7 +299,7 @@ func (c *Consumer) askOffsets(conn *conn, list []*consumerPartition) {
 	}
 }
 
-// answered() handles the end of a request. For each partition in the request, it calls handle(), or failed() if err is
+// answered handles the end of a request. For each partition in the request, it calls handle, or failed if err is
 // not nil. It skips partitions with a seek since the request was sent.
 func (c *Consumer) answered(of []requestedPartition, err error, handle func(i int, p *consumerPartition)) {
 	for i, a := range of {
@@ -336,7 +336,7 @@ func (p *consumerPartition) startFound(got *wire.ListedOffset) {
 func (c *Consumer) askRecords(conn *conn, list []*consumerPartition) {
 	room := c.cfg.MaxBufferedBytes - c.buffered - c.reserved
 	if room <= 0 {
-		return // the buffer is full. After Poll has removed records from it, Consumer.loop calls request() again
+		return // the buffer is full. After Poll has removed records from it, Consumer.loop calls request again
 	}
 	room = min(room, len(list)*c.cfg.MaxPartitionBytes)
 	req := wire.FetchRequest{
@@ -371,7 +371,7 @@ func (c *Consumer) askRecords(conn *conn, list []*consumerPartition) {
 	}
 }
 
-// fetched() handles the answer to a fetch.
+// fetched handles the answer to a fetch.
 func (p *consumerPartition) fetched(got *fetchedPartition) {
 	switch {
 	case got.Err != nil:
@@ -415,7 +415,7 @@ func wholeBatches(b []byte) (whole, count int, next Offset, epoch wire.LeaderEpo
 	return len(b), count, next, epoch
 }
 
-// diverged() handles records that an unclean election has removed from the log after the consumer had read them. end
+// diverged handles records that an unclean election has removed from the log after the consumer had read them. end
 // is the last position that the old and the new log have in common.
 func (p *consumerPartition) diverged(end *wire.EpochEnd) {
 	if p.consumer.cfg.OutOfRange == OutOfRangeFails {

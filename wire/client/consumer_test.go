@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// fill() produces values to a partition.
+// fill produces values to a partition.
 func fill(t testing.TB, c *client.Client, topic string, partition int32, values ...string) {
 	t.Helper()
 	p, err := c.NewProducer(client.WithPartitioner(client.Explicit), client.WithBatchBytes(2000))
@@ -40,12 +40,12 @@ func fill(t testing.TB, c *client.Client, topic string, partition int32, values 
 	}
 }
 
-// The type poller is a Consumer or a GroupConsumer.
+// poller is a Consumer or a GroupConsumer.
 type poller interface {
 	Poll(ctx context.Context) ([]client.Record, error)
 }
 
-// read() polls until it has n records.
+// read polls until it has n records.
 func read(t testing.TB, r poller, n int) []client.Record {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -77,7 +77,7 @@ func (e *PartitionError) Error() string {
 // Unwrap returns the cause, so that errors.Is finds its code.
 func (e *PartitionError) Unwrap() error { return e.Err }
 
-// retriable() reports whether the same request may succeed later, at this broker or another.
+// retriable reports whether the same request may succeed later, at this broker or another.
 func retriable(err error) bool {
 	var code wire.ErrorCode
 	if errors.As(err, &code) {

@@ -137,10 +137,10 @@ func ExampleGroupConsumer_Transact() {
 	// C
 }
 
-// The type total has the sum of the numbers in a partition's records below the offset Next.
+// total has the sum of the numbers in a partition's records below the offset Next.
 type total struct{ Next, Sum int64 }
 
-// The type totals is the database of ExampleGroupConsumer_exactlyOnce: a directory with a file for each partition.
+// totals is the database of ExampleGroupConsumer_exactlyOnce: a directory with a file for each partition.
 type totals string
 
 func (d totals) load(partition int32) (t total, err error) {
@@ -155,7 +155,7 @@ func (d totals) load(partition int32) (t total, err error) {
 	return t, err
 }
 
-// save() replaces a file atomically.
+// save replaces a file atomically.
 func (d totals) save(partition int32, t total) error {
 	b, err := json.Marshal(t)
 	if err != nil {
@@ -188,7 +188,7 @@ func ExampleGroupConsumer_exactlyOnce() {
 	}
 	defer c.Close()
 
-	// sum() adds numbers, and calls crash() after each saved result. It ends when crash() returns true.
+	// sum adds numbers, and calls crash after each saved result. It ends when crash returns true.
 	sum := func(crash func(total) bool) {
 		stored, owned := totals(dir), make(map[int32]total) // the map has the totals of the member's partitions
 		var g *client.GroupConsumer

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type stream produces a record every 20 ms, without waiting for acknowledgements, and reads the records back. It
+// stream produces a record every 20 ms, without waiting for acknowledgements, and reads the records back. It
 // measures the interruptions of producing and of reading.
 type stream struct {
 	t        *testing.T
@@ -69,7 +69,7 @@ func (s *stream) readUntil(ctx context.Context) {
 	}
 }
 
-// run() produces for the given time.
+// run produces for the given time.
 func (s *stream) run(d time.Duration) {
 	s.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
@@ -90,7 +90,7 @@ func (s *stream) acked(_ client.Record, err error) {
 	s.acks = append(s.acks, time.Now())
 }
 
-// end() checks that every record is in the log once, in order, and was read. It returns the longest time between two
+// end checks that every record is in the log once, in order, and was read. It returns the longest time between two
 // acknowledgements, and between two reads.
 func (s *stream) end(b *nativetest.Broker) (produce, consume time.Duration) {
 	s.t.Helper()

@@ -29,7 +29,7 @@ func seedCount(all uint64) uint64 {
 	return all / 4
 }
 
-// The type fault is the way in which a broker handles one produce request.
+// fault is the way in which a broker handles one produce request.
 type fault int
 
 const (
@@ -42,7 +42,7 @@ const (
 	lostSilently       // appends the batch without an answer, and breaks the connection 7 ms later
 )
 
-// inject() makes a broker handle each produce request with a fault. next() chooses the fault.
+// inject makes a broker handle each produce request with a fault. next chooses the fault.
 func inject(n *network, b *nativetest.Broker, next func() fault) {
 	b.Intercept(func(p *wire.Produce) bool {
 		refuse := func(err error) {

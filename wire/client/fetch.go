@@ -123,7 +123,7 @@ func parseFetched(f wire.Frame, n int) ([]fetchedPartition, error) {
 	return list, nil
 }
 
-// fetch() sends a fetch request and waits for its answer or for the end of ctx.
+// fetch sends a fetch request and waits for its answer or for the end of ctx.
 func (c *conn) fetch(ctx context.Context, req *wire.FetchRequest) ([]fetchedPartition, error) {
 	f, err := c.exchange(ctx, wire.KindFetch, req)
 	if err != nil {

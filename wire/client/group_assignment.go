@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type assignment has the partitions that the member owns, and the target: the partitions that the coordinator has assigned to the member.
+// assignment has the partitions that the member owns, and the target: the partitions that the coordinator has assigned to the member.
 // Step by step, the member gives back the partitions that are not in the target, and then adds the missing ones. The mutex of the consumer
 // guards all fields.
 //
@@ -57,7 +57,7 @@ type partitionID struct {
 	index int32
 }
 
-// assigned() stores a new target from the coordinator.
+// assigned stores a new target from the coordinator.
 func (g *GroupConsumer) assigned(topics []wire.AssignedTopic) {
 	g.changed, g.lookups = true, 0
 	g.target = make(map[partitionID]bool)
@@ -83,7 +83,7 @@ func (g *GroupConsumer) clearTarget() {
 	g.round++
 }
 
-// advance() takes all steps that are possible now. Only Poll calls it.
+// advance takes all steps that are possible now. Only Poll calls it.
 func (g *GroupConsumer) advance() error {
 	for {
 		g.mu.Lock()
@@ -141,7 +141,7 @@ func (g *GroupConsumer) startStep() {
 	}
 }
 
-// missing() returns the partitions that are in the target but not owned. The result "unknown" is true if the metadata
+// missing returns the partitions that are in the target but not owned. The result "unknown" is true if the metadata
 // lacks the topic of such a partition.
 func (g *GroupConsumer) missing(m *metadata) (added []assignedPartition, unknown bool) {
 	topics := make(map[wire.TopicID]string)
@@ -190,7 +190,7 @@ func (g *GroupConsumer) afterCommits(next step, offsets []GroupOffset) {
 	})
 }
 
-// revoke() calls OnRevoked and stops reading the partitions.
+// revoke calls OnRevoked and stops reading the partitions.
 func (g *GroupConsumer) revoke() {
 	g.mu.Lock()
 	if g.step != revoking {

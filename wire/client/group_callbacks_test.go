@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// within() waits until the channel is closed, and fails the test if this takes longer than 20 s.
+// within waits until the channel is closed, and fails the test if this takes longer than 20 s.
 func within(t *testing.T, what string, done <-chan struct{}) {
 	t.Helper()
 	select {

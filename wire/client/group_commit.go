@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type commits is a queue of commits, which are sent one after the other in the order of the calls. So an older offset never
+// commits is a queue of commits, which are sent one after the other in the order of the calls. So an older offset never
 // overwrites a newer one. In this file, the first offset of a partition is the offset at which this member began to read it. The mutex of
 // the consumer guards all fields.
 type commits struct {
@@ -70,8 +70,8 @@ func (g *GroupConsumer) CommitSync(ctx context.Context, offsets ...GroupOffset) 
 	return err
 }
 
-// CommitAsync is like CommitSync but does not wait. A goroutine of the consumer calls done() with the result, in the
-// order of the commits. If the consumer is closed, CommitAsync itself calls done(). The callback may be nil. It may call
+// CommitAsync is like CommitSync but does not wait. A goroutine of the consumer calls done with the result, in the
+// order of the commits. If the consumer is closed, CommitAsync itself calls done. The callback may be nil. It may call
 // every method of the consumer except Poll.
 func (g *GroupConsumer) CommitAsync(done func(error), offsets ...GroupOffset) {
 	if done == nil {
@@ -91,7 +91,7 @@ func (g *GroupConsumer) commit(ctx context.Context, offsets []GroupOffset, done 
 	return g.enqueue(ctx, offsets, done)
 }
 
-// barrier() waits until all commits before this call have ended.
+// barrier waits until all commits before this call have ended.
 func (g *GroupConsumer) barrier(ctx context.Context) {
 	done := make(chan struct{})
 	g.mu.Lock()
@@ -106,7 +106,7 @@ func (g *GroupConsumer) barrier(ctx context.Context) {
 	}
 }
 
-// enqueue() queues a commit. It returns false if the consumer has ended. The caller holds the mutex.
+// enqueue queues a commit. It returns false if the consumer has ended. The caller holds the mutex.
 func (g *GroupConsumer) enqueue(ctx context.Context, offsets []GroupOffset, done func(error)) bool {
 	return g.enqueueCommit(commit{ctx: ctx, offsets: offsets, done: done})
 }
@@ -139,7 +139,7 @@ func (g *GroupConsumer) runCommits() {
 	}
 }
 
-// consumed() returns the positions that have not been committed.
+// consumed returns the positions that have not been committed.
 func (g *GroupConsumer) consumed() []GroupOffset {
 	var offsets []GroupOffset
 	for _, p := range g.reader.Positions() {
@@ -152,7 +152,7 @@ func (g *GroupConsumer) consumed() []GroupOffset {
 }
 
 // finalOffsets returns the offsets to commit before partitions are given back. Without AutoCommit, the result is that of
-// firstOffsets().
+// firstOffsets.
 func (g *GroupConsumer) finalOffsets(names []PartitionName) []GroupOffset {
 	first := g.firstOffsets(names)
 	if !g.cfg.AutoCommit {
@@ -220,7 +220,7 @@ func (g *GroupConsumer) autoCommit(at time.Time) time.Duration {
 	return g.autoAt.Sub(at)
 }
 
-// send() sends one commit, in several requests if it is large.
+// send sends one commit, in several requests if it is large.
 func (g *GroupConsumer) send(c commit) error {
 	var errs []error
 	for part := range commitParts(c.offsets) {

@@ -40,7 +40,7 @@ type GroupConsumer struct {
 	closing             chan struct{}  // closed when Close begins, so that Poll returns
 	closeDone           chan struct{}  // closed when Close has ended
 	closeOnce           sync.Once      // selects the first call of Close
-	stopOnce            sync.Once      // for the cleanup in stop(), which Close() and abandon() may both call
+	stopOnce            sync.Once      // for the cleanup in stop, which Close and abandon may both call
 	wakeHeartbeats      chan struct{}  // wakes runHeartbeats; capacity 1
 	heartbeatsDone      chan struct{}  // closed after the last heartbeat
 	commitCallbacks     callbacks      // callbacks of CommitAsync
@@ -183,7 +183,7 @@ func (g *GroupConsumer) leavePoll() {
 	g.inPoll, g.lastPoll = false, now()
 }
 
-// problem() returns a temporary problem, or nil. If there are several, it prefers a problem of the member in its group, then a
+// problem returns a temporary problem, or nil. If there are several, it prefers a problem of the member in its group, then a
 // problem of g.reader, then the error of a topic.
 func (g *GroupConsumer) problem() error {
 	of := g.reader.problem()
@@ -236,7 +236,7 @@ func (g *GroupConsumer) clusterChanged() { signal(g.reader.ready) }
 const closeTimeout = 10 * time.Second
 
 // firstOffsetsTimeout limits how long Close waits for the first offsets: the offsets at which this member began to read its
-// partitions. Close must commit them: see firstOffsets(). This time is a part of closeTimeout.
+// partitions. Close must commit them: see firstOffsets. This time is a part of closeTimeout.
 const firstOffsetsTimeout = 3 * time.Second
 
 // Close gives all partitions back and leaves the group, so that other members take over at once. But the group keeps the
@@ -280,7 +280,7 @@ func (g *GroupConsumer) close() error {
 	return errors.Join(err, g.reader.Close())
 }
 
-// abandon() implements subscriber: it ends the consumer without leaving the group, since the client has no connections any
+// abandon implements subscriber: it ends the consumer without leaving the group, since the client has no connections any
 // more.
 func (g *GroupConsumer) abandon() {
 	g.mu.Lock()
@@ -355,7 +355,7 @@ func (g *GroupConsumer) releaseAll(ctx context.Context) error {
 }
 
 // awaitFirstOffsets waits until the member knows the offsets at which it began to read the partitions. It skips partitions whose
-// first offset needs no commit. The comment of firstOffsets() has the reason for these commits.
+// first offset needs no commit. The comment of firstOffsets has the reason for these commits.
 func (g *GroupConsumer) awaitFirstOffsets(ctx context.Context, names []PartitionName) {
 	ctx, cancel := context.WithTimeout(ctx, firstOffsetsTimeout)
 	defer cancel()
@@ -378,7 +378,7 @@ func (g *GroupConsumer) joined() bool {
 	return g.state == joined
 }
 
-// callback() calls f with the given partitions, unless there are none.
+// callback calls f with the given partitions, unless there are none.
 func (g *GroupConsumer) callback(f func([]PartitionName), names []PartitionName) {
 	if f == nil || len(names) == 0 {
 		return

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type journal stores the calls of a member's assignment callbacks, in order.
+// journal stores the calls of a member's assignment callbacks, in order.
 type journal struct {
 	mu      sync.Mutex
 	entries []string
@@ -51,7 +51,7 @@ func (j *journal) options() []client.GroupOption {
 	}
 }
 
-// join() returns a new member of group g that reads topic t.
+// join returns a new member of group g that reads topic t.
 func join(t testing.TB, c *client.Client, options ...client.GroupOption) *client.GroupConsumer {
 	t.Helper()
 	g, err := c.NewGroupConsumer("g", append([]client.GroupOption{client.Topics("t")}, options...)...)
@@ -62,7 +62,7 @@ func join(t testing.TB, c *client.Client, options ...client.GroupOption) *client
 	return g
 }
 
-// pollUntil polls the members in turn until done() returns true, and returns all their records.
+// pollUntil polls the members in turn until done returns true, and returns all their records.
 func pollUntil(t testing.TB, done func() bool, members ...*client.GroupConsumer) []client.Record {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)

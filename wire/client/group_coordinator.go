@@ -39,7 +39,7 @@ func (cl *Client) askTransaction(ctx context.Context, q wire.TransactionRequest)
 
 // coordinatorFirst returns the addresses of all brokers. The list begins with the coordinator, unless the coordinator is unknown
 // or may be down. The coordinator is the leader of one partition of an internal topic. The first argument is the name of this topic.
-// partitionOf() returns the number of this partition, given the number of partitions of the topic.
+// partitionOf returns the number of this partition, given the number of partitions of the topic.
 func (cl *Client) coordinatorFirst(name string, partitionOf func(partitions int32) int32) []string {
 	connected, known, doubtful := cl.ranked()
 	addrs := slices.Concat(connected, known)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type membership is the member's state in the group. The mutex of the consumer guards it.
+// membership is the member's state in the group. The mutex of the consumer guards it.
 //
 //	joining --answer--> joined --unknown member or fenced--> lost --Poll calls OnLost--> joining
 //	                      |                                   ^
@@ -273,7 +273,7 @@ func (g *GroupConsumer) clearProblem() {
 	}
 }
 
-// rejoin() starts to join the group again, unless the group rejects the member.
+// rejoin starts to join the group again, unless the group rejects the member.
 func (g *GroupConsumer) rejoin() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -213,7 +213,7 @@ func TestHeartbeatRepeatsWholeStateAfterLostAnswer(t *testing.T) {
 	})
 }
 
-// poll() calls Poll once, for at most 100 ms.
+// poll calls Poll once, for at most 100 ms.
 func poll(t *testing.T, g *client.GroupConsumer) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -223,7 +223,7 @@ func poll(t *testing.T, g *client.GroupConsumer) {
 	}
 }
 
-// leave() closes members before the end of the synctest bubble.
+// leave closes members before the end of the synctest bubble.
 func leave(t *testing.T, members ...*client.GroupConsumer) {
 	t.Helper()
 	for _, g := range members {

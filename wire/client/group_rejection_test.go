@@ -94,7 +94,7 @@ func TestPollStillReturnsRejectionAfterLateHeartbeatAnswer(t *testing.T) {
 	})
 }
 
-// soon() returns a context that ends after 200 ms.
+// soon returns a context that ends after 200 ms.
 func soon(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	t.Cleanup(cancel)

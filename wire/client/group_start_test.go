@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// committed() returns a condition for pollUntil: the partitions of topic t have the given committed offsets.
+// committed returns a condition for pollUntil: the partitions of topic t have the given committed offsets.
 func committed(b *nativetest.Broker, offsets ...client.Offset) func() bool {
 	return func() bool {
 		var got []client.Offset

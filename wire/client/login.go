@@ -44,7 +44,7 @@ func Token(token func(ctx context.Context) (string, error)) Login {
 	})}}
 }
 
-// choose() returns the most secure mechanism that the broker offers and the client can use. Without encryption, the client
+// choose returns the most secure mechanism that the broker offers and the client can use. Without encryption, the client
 // uses only SCRAM.
 func (l Login) choose(offered []string, encrypted bool) (sasl.Login, error) {
 	if l.unknown != "" {
@@ -72,7 +72,7 @@ func isLoginError(err error) bool {
 	return code == wire.SASLAuthenticationFailed || code == wire.UnsupportedSASLMechanism || code == wire.IllegalSASLState
 }
 
-// encrypt() begins TLS on a new connection. It closes the connection after an error.
+// encrypt begins TLS on a new connection. It closes the connection after an error.
 func encrypt(ctx context.Context, cfg *tls.Config, nc net.Conn, addr string) (net.Conn, error) {
 	if cfg == nil {
 		return nc, nil
@@ -119,7 +119,7 @@ func (c *conn) logIn(ctx context.Context, frames *wire.FrameReader) (lifetime ti
 	})
 }
 
-// authenticate() carries out one SASL authentication. ask() sends a SASL message, and waits for the answer.
+// authenticate carries out one SASL authentication. ask sends a SASL message, and waits for the answer.
 func (c *conn) authenticate(ctx context.Context, ask func(*wire.Authenticate, *wire.Authenticated) error) (lifetime time.Duration, err error) {
 	_, encrypted := c.net.(*tls.Conn)
 	login, err := c.cfg.Login.choose(c.welcome.Mechanisms, encrypted)

@@ -19,7 +19,7 @@ import (
 )
 
 // withLogin runs a test in virtual time, with a broker at which clients must authenticate every minute. The only user is alice, whose
-// password is "secret". connect() returns a client with a Login.
+// password is "secret". connect returns a client with a Login.
 func withLogin(t *testing.T, f func(t *testing.T, connect func(client.Login) *client.Client)) {
 	credential, err := sasl.NewCredential(wire.ScramSHA256, wire.NewSecret("secret"), sasl.MinIterations)
 	if err != nil {

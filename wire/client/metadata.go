@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type metadata is the state of the cluster as a broker described it. It is immutable.
+// metadata is the state of the cluster as a broker described it. It is immutable.
 type metadata struct {
 	clusterID  string
 	at         time.Time // when the broker answered
@@ -25,7 +25,7 @@ type metadata struct {
 	all        bool // whether the field "topics" contains every topic of the cluster
 }
 
-// The type topic is the description of a topic, or the error that the broker returned for it.
+// topic is the description of a topic, or the error that the broker returned for it.
 type topic struct {
 	name       string
 	id         wire.TopicID
@@ -34,16 +34,16 @@ type topic struct {
 	err        error
 }
 
-// addr() returns the address of a broker.
+// addr returns the address of a broker.
 func (m *metadata) addr(id wire.BrokerID) (string, bool) {
 	b, ok := m.brokers[id]
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), ok
 }
 
-// The type leadership is the leader of a partition with its leader epoch.
+// leadership is the leader of a partition with its leader epoch.
 type leadership = wire.LeaderHint
 
-// leader() returns the address of a partition's leader, and the leader itself. The address is "" if there is no leader.
+// leader returns the address of a partition's leader, and the leader itself. The address is "" if there is no leader.
 func (m *metadata) leader(name string, id wire.TopicID, partition int32) (addr string, leader leadership) {
 	t := m.topics[name]
 	if t == nil || t.id != id || int(partition) >= len(t.partitions) {
@@ -69,7 +69,7 @@ func (m *metadata) noLeaderError(name string, id wire.TopicID) error {
 	return wire.LeaderNotAvailable
 }
 
-// The type refresher knows which topics the metadata must contain, and when to refresh it.
+// refresher knows which topics the metadata must contain, and when to refresh it.
 type refresher struct {
 	mu      sync.Mutex
 	topics  map[string]bool // names of requested topics; true if the broker may create the topic
@@ -86,7 +86,7 @@ func (r *refresher) init() {
 	r.wake, r.round = make(chan struct{}, 1), make(chan struct{})
 }
 
-// request() requests a refresh. It returns a channel that is closed after the refresh.
+// request requests a refresh. It returns a channel that is closed after the refresh.
 func (r *refresher) request() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -94,7 +94,7 @@ func (r *refresher) request() <-chan struct{} {
 	return r.round
 }
 
-// problem() returns why the last refresh failed, or nil if it succeeded.
+// problem returns why the last refresh failed, or nil if it succeeded.
 func (r *refresher) problem() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -269,7 +269,7 @@ func (cl *Client) storeHint(name string, id wire.TopicID, partition int32, h wir
 	return true
 }
 
-// topic() returns a topic. It refreshes the metadata if the topic is unknown. If create is true, a missing topic is
+// topic returns a topic. It refreshes the metadata if the topic is unknown. If create is true, a missing topic is
 // created, provided that the cluster allows it.
 func (cl *Client) topic(ctx context.Context, name string, create bool) (*topic, error) {
 	if t := cl.meta.Load().topics[name]; t != nil && t.err == nil {

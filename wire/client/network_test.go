@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type network connects a client to brokers through pipes, in a synctest bubble. In the bubble, time is virtual, and the test
+// network connects a client to brokers through pipes, in a synctest bubble. In the bubble, time is virtual, and the test
 // fails if a goroutine does not end.
 type network struct {
 	t       *testing.T
@@ -56,7 +56,7 @@ func (m *vanishingConn) Read(b []byte) (int, error) {
 	}
 }
 
-// mute() makes the other end of every connection disappear.
+// mute makes the other end of every connection disappear.
 func (n *network) mute() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -90,7 +90,7 @@ func (n *network) addWith(host string, b *nativetest.Broker, cfg native.Config) 
 	n.servers[net.JoinHostPort(host, "9092")] = s
 }
 
-// dial() is the Dial function of the client.
+// dial is the Dial function of the client.
 func (n *network) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -113,7 +113,7 @@ func (n *network) dial(_ context.Context, _, addr string) (net.Conn, error) {
 	return c, nil
 }
 
-// kill() closes the connections of a host and makes it refuse new ones.
+// kill closes the connections of a host and makes it refuse new ones.
 func (n *network) kill(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -126,14 +126,14 @@ func (n *network) kill(host string) {
 	}
 }
 
-// restart() makes a killed host accept connections again.
+// restart makes a killed host accept connections again.
 func (n *network) restart(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.down[net.JoinHostPort(host, "9092")] = false
 }
 
-// move() closes the connections to an address, and gives this address to a host. To undo that, pass the original host as both arguments.
+// move closes the connections to an address, and gives this address to a host. To undo that, pass the original host as both arguments.
 func (n *network) move(address, host string) {
 	n.kill(address)
 	n.mu.Lock()
@@ -142,7 +142,7 @@ func (n *network) move(address, host string) {
 	n.restart(address)
 }
 
-// hang() makes a host hang: it still accepts connections, but answers nothing.
+// hang makes a host hang: it still accepts connections, but answers nothing.
 func (n *network) hang(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -155,7 +155,7 @@ func (n *network) hang(host string) {
 	}
 }
 
-// cut() closes every connection.
+// cut closes every connection.
 func (n *network) cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -174,7 +174,7 @@ func (n *network) setDown(down bool) {
 	}
 }
 
-// client() returns a client of b1. The caller must close it inside the bubble.
+// client returns a client of b1. The caller must close it inside the bubble.
 func (n *network) client() *client.Client {
 	c, err := client.NewWith(client.Config{Addrs: []string{"b1:9092"}, Dial: n.dial})
 	if err != nil {
@@ -183,7 +183,7 @@ func (n *network) client() *client.Client {
 	return c
 }
 
-// produce() produces values to partition 0 of topic t. It returns the results that the callbacks get.
+// produce produces values to partition 0 of topic t. It returns the results that the callbacks get.
 func produce(t *testing.T, p *client.Producer, values ...string) *outcomes {
 	t.Helper()
 	o := new(outcomes)

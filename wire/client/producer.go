@@ -88,21 +88,21 @@ func (cl *Client) newProducer(cfg ProducerConfig, t *Transaction) (*Producer, er
 // Produce queues a record and returns. It waits only for room in the producer's buffer and, at the first record of a
 // topic, for the metadata. If ctx ends during this wait, the record is not queued. The error then wraps ctx's error
 // and, if the client knows it, the failure that has caused the wait. If Produce returns an error, it does not call the
-// callback done().
+// callback done.
 //
-// A queued record no longer depends on ctx. done() is called exactly once, with the written record or with an error.
+// A queued record no longer depends on ctx. done is called exactly once, with the written record or with an error.
 // Without an acknowledgement, a record fails after DeliveryTimeout, but not while a batch of its partition is in
-// flight. All calls of done() come from one goroutine. For each partition, they come in the order of its records. The
-// callback may be nil. Methods that wait for callbacks return ErrInCallback if done() calls them: ProduceSync, Flush,
+// flight. All calls of done come from one goroutine. For each partition, they come in the order of its records. The
+// callback may be nil. Methods that wait for callbacks return ErrInCallback if done calls them: ProduceSync, Flush,
 // Close, and Produce when the buffer is full.
 //
-// The caller must not change Key, Value and Headers before done() is called.
+// The caller must not change Key, Value and Headers before done is called.
 func (p *Producer) Produce(ctx context.Context, r Record, done func(Record, error)) error {
 	_, err := p.produce(ctx, r, done)
 	return err
 }
 
-// produce() does the work of Produce. It returns the partition that has got the record.
+// produce does the work of Produce. It returns the partition that has got the record.
 func (p *Producer) produce(ctx context.Context, r Record, done func(Record, error)) (*producerPartition, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 	}
 }
 
-// problem() returns a temporary failure that delays records, or nil if the client knows of none.
+// problem returns a temporary failure that delays records, or nil if the client knows of none.
 func (p *Producer) problem() error {
 	var last error
 	p.each(func(pp *producerPartition) { last = cmp.Or(last, pp.problem()) })
@@ -225,7 +225,7 @@ func (p *Producer) Close() error {
 	return nil
 }
 
-// abandon() implements subscriber: it fails all records, since the client is closed.
+// abandon implements subscriber: it fails all records, since the client is closed.
 func (p *Producer) abandon() {
 	p.drop(ErrClosed)
 	if p.calls.inCallback() {
@@ -237,7 +237,7 @@ func (p *Producer) abandon() {
 	p.end()
 }
 
-// drop() accepts no more records, and fails all records without an acknowledgement.
+// drop accepts no more records, and fails all records without an acknowledgement.
 func (p *Producer) drop(err error) {
 	p.outstanding.close()
 	p.each(func(pp *producerPartition) { pp.abandon(err) })
@@ -268,7 +268,7 @@ func (p *Producer) each(f func(*producerPartition)) {
 	}
 }
 
-// topic() returns the producer's state of a topic. If the client does not know the topic yet, topic() waits for the metadata.
+// topic returns the producer's state of a topic. If the client does not know the topic yet, topic waits for the metadata.
 func (p *Producer) topic(ctx context.Context, name string) (*producerTopic, error) {
 	p.mu.RLock()
 	t := p.topics[name]
@@ -292,7 +292,7 @@ func (p *Producer) topic(ctx context.Context, name string) (*producerTopic, erro
 	return t, nil
 }
 
-// grow() adds partitions until there are n.
+// grow adds partitions until there are n.
 func (t *producerTopic) grow(n int) []*producerPartition {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -308,7 +308,7 @@ func (t *producerTopic) grow(n int) []*producerPartition {
 	return list
 }
 
-// choose() returns the partition for a record, with its index.
+// choose returns the partition for a record, with its index.
 func (t *producerTopic) choose(r Record) (*producerPartition, int32, error) {
 	list := *t.partitions.Load()
 	if known := t.producer.client.meta.Load().topics[t.name]; known != nil && len(known.partitions) > len(list) {
@@ -369,7 +369,7 @@ var noIdentity = wire.ProducerIdentity{Producer: wire.NoProducer, Epoch: -1}
 
 func (w *identityState) init() { w.current = noIdentity }
 
-// identity() returns the producer's id and epoch. The parameter "outdated" is the identity that the calling partition
+// identity returns the producer's id and epoch. The parameter "outdated" is the identity that the calling partition
 // must not use any more, or noIdentity. If the producer has no other identity, the method requests a new one and returns
 // false. When the new identity has arrived, every partition tries to send again.
 func (p *Producer) identity(outdated wire.ProducerIdentity) (wire.ProducerIdentity, bool) {

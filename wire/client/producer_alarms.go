@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The type alarms calls producerPartition.alarm() at the times that the partitions have set. At such a time, a batch has
+// alarms calls producerPartition.alarm() at the times that the partitions have set. At such a time, a batch has
 // lingered long enough, a pause has ended, or a batch expires. One goroutine and one timer serve all partitions of a
 // producer.
 type alarms struct {

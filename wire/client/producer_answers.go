@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// answered() handles the answer to a batch, or the error of its connection. With AcksNone there is no answer, so
-// answered() is called after the write. It runs on a goroutine of the connection.
+// answered handles the answer to a batch, or the error of its connection. With AcksNone there is no answer, so
+// answered is called after the write. It runs on a goroutine of the connection.
 func (pp *producerPartition) answered(b *batch, attempt int, t *topic, f wire.Frame, err error) {
 	reply := wire.ProduceReply{BaseOffset: wire.NoOffset, Leader: wire.NoHint}
 	if err == nil && f.Body != nil {
@@ -68,8 +68,8 @@ func rejectedBeforeAppend(code wire.ErrorCode) bool {
 	}
 }
 
-// advance() queues the callbacks of settled batches, up to the first batch without a final result. If a batch has failed, the partition
-// is recovering until every batch in flight has an answer. Then advance() moves the remaining batches back to the queue, so that the failed
+// advance queues the callbacks of settled batches, up to the first batch without a final result. If a batch has failed, the partition
+// is recovering until every batch in flight has an answer. Then advance moves the remaining batches back to the queue, so that the failed
 // ones are sent again.
 func (pp *producerPartition) advance() {
 	pp.finishHead()
@@ -149,7 +149,7 @@ func (pp *producerPartition) dropIdentity() {
 	}
 }
 
-// expire() fails the batches that are older than DeliveryTimeout, unless the partition has a batch in flight.
+// expire fails the batches that are older than DeliveryTimeout, unless the partition has a batch in flight.
 func (pp *producerPartition) expire(at time.Time) {
 	timeout := pp.topic.producer.cfg.DeliveryTimeout
 	if pp.open != nil && len(pp.queue) == 0 && !at.Before(pp.open.created.Add(timeout)) {

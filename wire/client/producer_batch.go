@@ -8,14 +8,14 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type pending is a record without an acknowledgement.
+// pending is a record without an acknowledgement.
 type pending struct {
 	record Record
 	done   func(Record, error)
 	bytes  int // bytes taken from Producer.room
 }
 
-// The type batch is a record batch. It exists until the callbacks of all its records have returned.
+// batch is a record batch. It exists until the callbacks of all its records have returned.
 type batch struct {
 	builder  record.Builder
 	records  []pending
@@ -41,7 +41,7 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 
 func (b *batch) settle(base Offset, err error) { b.settled, b.base, b.err = true, base, err }
 
-// finish() queues the callbacks of a settled batch.
+// finish queues the callbacks of a settled batch.
 func (pp *producerPartition) finish(b *batch) {
 	p := pp.topic.producer
 	p.calls.put(func() {
@@ -60,7 +60,7 @@ func (pp *producerPartition) finish(b *batch) {
 	})
 }
 
-// recycle() makes the memory of a finished batch available to new batches.
+// recycle makes the memory of a finished batch available to new batches.
 func (b *batch) recycle() {
 	if b.stillWriting {
 		return // the garbage collector frees it

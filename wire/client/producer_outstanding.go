@@ -2,7 +2,7 @@ package client
 
 import "sync"
 
-// The type outstanding counts the accepted records whose callbacks have not returned.
+// outstanding counts the accepted records whose callbacks have not returned.
 type outstanding struct {
 	mu     sync.Mutex
 	n      int
@@ -36,7 +36,7 @@ func (o *outstanding) close() {
 	o.closed = true
 }
 
-// none() returns a channel that is closed as soon as no record is outstanding.
+// none returns a channel that is closed as soon as no record is outstanding.
 func (o *outstanding) none() <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 // The partition then continues with a new producer id and sequence number 0. Batches that may already be in the log
 // fail at that point: under the new producer id, the broker would write them a second time.
 //
-// mu guards all fields. The methods add(), trySend(), endLinger(), alarm(), abandon(), refuse(), problem() and answered() lock mu. The
+// mu guards all fields. The methods add, trySend, endLinger, alarm, abandon, refuse, problem and answered lock mu. The
 // caller of any other method must hold it. producer_answers.go handles the brokers' answers.
 type producerPartition struct {
 	topic *producerTopic
@@ -51,13 +51,13 @@ func newProducerPartition(t *producerTopic, index int32) *producerPartition {
 	pp := &producerPartition{topic: t, index: index, identity: noIdentity, oldIdentity: noIdentity, lastLeader: wire.NoHint, failedLeader: wire.NoHint}
 	if of := t.producer.transaction; of != nil {
 		// In a transaction, brokers reject all batches of a partition until they have the batch with sequence number 0. So
-		// several batches can be in flight from the beginning: see window().
+		// several batches can be in flight from the beginning: see window.
 		pp.identity, pp.accepted = of.identity, true
 	}
 	return pp
 }
 
-// add() appends a record to the open batch, and sends the batches that are ready.
+// add appends a record to the open batch, and sends the batches that are ready.
 func (pp *producerPartition) add(r pending) {
 	cfg := &pp.topic.producer.cfg
 	headers := recordHeaders(r.record.Headers)
@@ -119,7 +119,7 @@ func (pp *producerPartition) endLinger() {
 	}
 }
 
-// alarm() tries to send again. The producer calls it at the time that setAlarm has set.
+// alarm tries to send again. The producer calls it at the time that setAlarm has set.
 func (pp *producerPartition) alarm(time.Time) {
 	pp.mu.Lock()
 	defer pp.mu.Unlock()
@@ -127,7 +127,7 @@ func (pp *producerPartition) alarm(time.Time) {
 	pp.sendReady()
 }
 
-// abandon() fails all batches. Records that are added later fail, too.
+// abandon fails all batches. Records that are added later fail, too.
 func (pp *producerPartition) abandon(err error) {
 	pp.mu.Lock()
 	defer pp.mu.Unlock()
@@ -135,7 +135,7 @@ func (pp *producerPartition) abandon(err error) {
 	pp.failAll(err)
 }
 
-// refuse() fails the records that wait for an identity of the producer.
+// refuse fails the records that wait for an identity of the producer.
 func (pp *producerPartition) refuse(err error) {
 	pp.mu.Lock()
 	defer pp.mu.Unlock()
@@ -160,7 +160,7 @@ func (pp *producerPartition) failAll(err error) {
 	}
 }
 
-// seal() queues the open batch. Later records then go to another partition if the partitioner returns the constant Any for them.
+// seal queues the open batch. Later records then go to another partition if the partitioner returns the constant Any for them.
 func (pp *producerPartition) seal() {
 	pp.queue = append(pp.queue, pp.open)
 	pp.open = nil
@@ -169,7 +169,7 @@ func (pp *producerPartition) seal() {
 	}
 }
 
-// ready() reports whether the producer can send a batch now, and need not wait for more records.
+// ready reports whether the producer can send a batch now, and need not wait for more records.
 func (pp *producerPartition) ready(b *batch, at time.Time) bool {
 	p := pp.topic.producer
 	return b.noLinger || p.cfg.Linger == 0 || p.flushing.Load() > 0 || !at.Before(b.created.Add(p.cfg.Linger))
@@ -218,7 +218,7 @@ func (pp *producerPartition) sendReady() {
 	}
 }
 
-// window() returns the maximum number of batches in flight. It is 1 until the broker has accepted the first batch of this
+// window returns the maximum number of batches in flight. It is 1 until the broker has accepted the first batch of this
 // identity. Before that, the broker accepts any sequence number, so it would write the second batch even if the first
 // was lost.
 func (pp *producerPartition) window() int {
@@ -228,7 +228,7 @@ func (pp *producerPartition) window() int {
 	return pp.topic.producer.cfg.MaxInFlight
 }
 
-// setAlarm makes the producer call alarm() at the given time, unless an earlier call is planned.
+// setAlarm makes the producer call alarm at the given time, unless an earlier call is planned.
 func (pp *producerPartition) setAlarm(at time.Time) {
 	if pp.alarmAt.IsZero() || at.Before(pp.alarmAt) {
 		pp.alarmAt = at
@@ -236,7 +236,7 @@ func (pp *producerPartition) setAlarm(at time.Time) {
 	}
 }
 
-// send() sends the first batch of the queue. It returns false if the batch must wait until trySend or alarm tries again.
+// send sends the first batch of the queue. It returns false if the batch must wait until trySend or alarm tries again.
 func (pp *producerPartition) send(b *batch, at time.Time) bool {
 	p := pp.topic.producer
 	m := p.client.meta.Load()
@@ -301,7 +301,7 @@ func (pp *producerPartition) send(b *batch, at time.Time) bool {
 // maxHeadBytes is the maximum size of a produce frame without its batch and the transactional id.
 const maxHeadBytes = 256
 
-// postpone() starts a pause after a failure to send, and asks for new metadata.
+// postpone starts a pause after a failure to send, and asks for new metadata.
 func (pp *producerPartition) postpone(at time.Time, leader leadership, err error) bool {
 	pp.failures++
 	pp.failedLeader = leader
@@ -312,7 +312,7 @@ func (pp *producerPartition) postpone(at time.Time, leader leadership, err error
 	return false
 }
 
-// problem() returns the temporary failure that delays records of the partition, or nil if there is none.
+// problem returns the temporary failure that delays records of the partition, or nil if there is none.
 func (pp *producerPartition) problem() error {
 	pp.mu.Lock()
 	defer pp.mu.Unlock()

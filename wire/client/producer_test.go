@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type outcomes stores the arguments of producer callbacks.
+// outcomes stores the arguments of producer callbacks.
 type outcomes struct {
 	mu      sync.Mutex
 	records []client.Record

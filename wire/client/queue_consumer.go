@@ -16,14 +16,14 @@ type Delivery struct {
 	Attempt int // number of deliveries of the record, including this one
 }
 
-// ErrReject is for the function process() that a program passes to QueueConsumer.Run. If process() returns an error that
+// ErrReject is for the function process that a program passes to QueueConsumer.Run. If process returns an error that
 // wraps ErrReject, the record is not delivered again:
 //
 //	return fmt.Errorf("%w: %w", client.ErrReject, err)
 var ErrReject = errors.New("client: record rejected")
 
 // ErrLockLost means that this member has lost the record, for example because the partition has got another leader.
-// QueueConsumer.Run then ends the context of process() with this error as its context.Cause. The record may have gone
+// QueueConsumer.Run then ends the context of process with this error as its context.Cause. The record may have gone
 // to another member.
 var ErrLockLost = errors.New("client: the member no longer has the record")
 
@@ -35,7 +35,7 @@ type QueueConfig struct {
 	Consumer ConsumerConfig
 	// Workers is the number of records that are processed at the same time. Default: 1.
 	Workers int
-	// Grace is how long calls of process() may continue after the context of Run has ended. Then their contexts end, too.
+	// Grace is how long calls of process may continue after the context of Run has ended. Then their contexts end, too.
 	// Default: 30 s.
 	Grace time.Duration
 	// ClientID names the program in descriptions of the group. Default: the Software of the Client.
@@ -83,14 +83,14 @@ func WithQueueConfig(cfg QueueConfig) QueueOption {
 func Workers(n int) QueueOption { return queueOption(func(c *QueueConfig) { c.Workers = n }) }
 
 // QueueConsumer uses topics as a queue. It is a member of a share group (KIP-932): each record goes to one member. If this member fails, the
-// record is delivered again, usually to another member. The program passes a function process() to Run:
+// record is delivered again, usually to another member. The program passes a function process to Run:
 //
 //	process() returns nil       the record is done
 //	process() returns an error  the record is delivered again, up to group.share.delivery.count.limit times in total
 //	the error wraps ErrReject   the record is not delivered again
 //	the program dies            the record is delivered again, at the latest when its lock expires
 //
-// While process() runs, the consumer renews the lock of the record. Records with the same key can be processed in any order,
+// While process runs, the consumer renews the lock of the record. Records with the same key can be processed in any order,
 // and at the same time.
 type QueueConsumer struct {
 	client *Client
@@ -116,9 +116,9 @@ func (cl *Client) NewQueueConsumer(group string, options ...QueueOption) (*Queue
 	return &QueueConsumer{client: cl, cfg: cfg, group: wire.GroupID(group)}, nil
 }
 
-// Run joins the group, and calls process() for each record that the group gives to this member, until ctx ends. Then it
-// waits for the calls of process() that still run, gives back all other records, leaves the group, and returns nil. The
-// context of process() ends later than ctx: see QueueConfig.Grace.
+// Run joins the group, and calls process for each record that the group gives to this member, until ctx ends. Then it
+// waits for the calls of process that still run, gives back all other records, leaves the group, and returns nil. The
+// context of process ends later than ctx: see QueueConfig.Grace.
 //
 // Run returns an error if the group rejects the member, or ErrClosed if the client was closed. If Run retries after a failure, it reports
 // the failure to Config.OnRetry. Each call of Run is a separate member of the group, also if several calls run at the same time.

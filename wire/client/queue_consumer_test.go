@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// jobs() starts a broker whose topic has these records.
+// jobs starts a broker whose topic has these records.
 func jobs(t *testing.T, values ...string) (*nativetest.Broker, *client.Client) {
 	t.Helper()
 	b := nativetest.New()
@@ -35,7 +35,7 @@ func jobs(t *testing.T, values ...string) (*nativetest.Broker, *client.Client) {
 	return b, c
 }
 
-// left() returns the number of records that the group "workers" still has to process. Call it only after the group has
+// left returns the number of records that the group "workers" still has to process. Call it only after the group has
 // acquired every record.
 func left(b *nativetest.Broker) (n int) {
 	for p := range int32(2) {
@@ -197,7 +197,7 @@ type revokingBroker struct {
 	fetch   wire.ShareFetch // last request for records
 }
 
-// revoke() takes all partitions from the member, and waits until the member has learned this from a heartbeat.
+// revoke takes all partitions from the member, and waits until the member has learned this from a heartbeat.
 func (b *revokingBroker) revoke() {
 	b.revoked.Store(true)
 	time.Sleep(nativetest.ShareLock / 6) // long enough for two heartbeats, but too short for the renewal of a lock

@@ -63,7 +63,7 @@ func (r *queueRun) runHeartbeats(ctx context.Context) (epoch int32) {
 	return epoch
 }
 
-// leave() removes the member from the group. If the request is lost, the coordinator removes the member when its session
+// leave removes the member from the group. If the request is lost, the coordinator removes the member when its session
 // ends.
 func (r *queueRun) leave(epoch int32) {
 	if epoch == wire.MemberJoins {
@@ -74,7 +74,7 @@ func (r *queueRun) leave(epoch int32) {
 	_, _ = r.client.askGroup(ctx, &wire.ShareHeartbeat{Group: r.group, Member: r.member, MemberEpoch: wire.MemberLeaves})
 }
 
-// fetch() asks each leader for records, unless an earlier fetch from this leader has no answer yet. The caller must call fetch() again
+// fetch asks each leader for records, unless an earlier fetch from this leader has no answer yet. The caller must call fetch again
 // at the returned time, or earlier if something changes.
 func (r *queueRun) fetch(at time.Time) (next time.Time) {
 	next = at.Add(time.Hour)
@@ -159,7 +159,7 @@ func (r *queueRun) askRecords(ctx context.Context, addr string, q *wire.ShareFet
 	return reply, f.Payload, parseAnswer(f, wire.KindShareFetch, reply)
 }
 
-// fetched() handles the answer to a fetch from these partitions.
+// fetched handles the answer to a fetch from these partitions.
 func (r *queueRun) fetched(parts []*queuePartition, reply *wire.ShareFetchReply, records []byte, err error) {
 	if err != nil {
 		for _, p := range parts {
@@ -199,7 +199,7 @@ func (r *queueRun) served(parts []*queuePartition) {
 	}
 }
 
-// failed() handles a failed fetch from a partition.
+// failed handles a failed fetch from a partition.
 func (r *queueRun) failed(p *queuePartition, err error, hint wire.LeaderHint) {
 	if !retriable(err) && !staleMetadata(err) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 		r.fail(&PartitionError{p.topic, p.id.index, wire.NoOffset, err})
@@ -257,7 +257,7 @@ func (r *queueRun) addRecords(p *queuePartition, acquired []wire.AcquiredRecords
 	}
 }
 
-// settle() sends the acknowledgements and lock renewals of a partition, unless its previous such request has no answer yet.
+// settle sends the acknowledgements and lock renewals of a partition, unless its previous such request has no answer yet.
 func (r *queueRun) settle(p *queuePartition) {
 	if p.settling || len(p.acks) == 0 && !p.renew {
 		return
@@ -283,7 +283,7 @@ func (r *queueRun) settle(p *queuePartition) {
 	})
 }
 
-// merged() joins adjacent ranges with the same acknowledgement type and number of deliveries.
+// merged joins adjacent ranges with the same acknowledgement type and number of deliveries.
 func merged(list []wire.AcknowledgedRecords) []wire.AcknowledgedRecords {
 	out := list[:0]
 	for _, a := range list {
@@ -323,7 +323,7 @@ func (r *queueRun) sendAcks(ctx context.Context, p *queuePartition, list []wire.
 	return lost, err
 }
 
-// divided() returns the two halves of a list, or nil if it has only one record.
+// divided returns the two halves of a list, or nil if it has only one record.
 func divided(list []wire.AcknowledgedRecords) [][]wire.AcknowledgedRecords {
 	if n := len(list) / 2; n > 0 {
 		return [][]wire.AcknowledgedRecords{list[:n], list[n:]}
@@ -337,7 +337,7 @@ func divided(list []wire.AcknowledgedRecords) [][]wire.AcknowledgedRecords {
 	return [][]wire.AcknowledgedRecords{{low}, {high}}
 }
 
-// settled() handles the answer to acknowledgements. If an acknowledgement has failed, its records are delivered again.
+// settled handles the answer to acknowledgements. If an acknowledgement has failed, its records are delivered again.
 func (r *queueRun) settled(p *queuePartition, lost []wire.AcknowledgedRecords, err error) {
 	if err != nil {
 		r.reportRetry(p, fmt.Errorf("acknowledge records of share group %s: %w", r.group, err))

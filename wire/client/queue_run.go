@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// queueRun is one call of QueueConsumer.Run. Its fields belong to the goroutine that calls run(). The other
+// queueRun is one call of QueueConsumer.Run. Its fields belong to the goroutine that calls run. The other
 // goroutines (on the left) make this goroutine call the methods in the middle. The right column says how many there are:
 //
 //	heartbeats       --> assign()                             one goroutine for each run
@@ -24,7 +24,7 @@ type queueRun struct {
 	member  wire.MemberID
 	events  chan func()
 	wake    chan struct{} // the metadata have changed; capacity 1
-	ended   chan struct{} // closed when run() no longer handles events
+	ended   chan struct{} // closed when run no longer handles events
 	tasks   sync.WaitGroup
 	ctx     context.Context // for requests
 	cancel  context.CancelCauseFunc
@@ -75,7 +75,7 @@ const (
 	// aheadTime is how long the workers should need to process the waiting records. With this limit, a slow member does
 	// not take records that other members could process sooner.
 	aheadTime = 500 * time.Millisecond
-	// The constant renewals is the number of renewals within the duration of a lock. A lock of 30 s is renewed every 10 s.
+	// renewals is the number of renewals within the duration of a lock. A lock of 30 s is renewed every 10 s.
 	renewals = 3
 )
 
@@ -91,10 +91,10 @@ func newQueueRun(q *QueueConsumer, process func(context.Context, Delivery) error
 // clusterChanged implements subscriber.
 func (r *queueRun) clusterChanged() { signal(r.wake) }
 
-// abandon() implements subscriber.
+// abandon implements subscriber.
 func (r *queueRun) abandon() { r.cancel(ErrClosed) }
 
-// do() passes a function to the goroutine of run(), which calls the function. do() has no effect after run() has ended.
+// do passes a function to the goroutine of run, which calls the function. do has no effect after run has ended.
 func (r *queueRun) do(f func()) {
 	select {
 	case r.events <- f:
@@ -141,7 +141,7 @@ func (r *queueRun) run(ctx context.Context) error {
 	return r.failure
 }
 
-// fail() ends the run. QueueConsumer.Run returns the error from the first call of fail().
+// fail ends the run. QueueConsumer.Run returns the error from the first call of fail.
 func (r *queueRun) fail(err error) {
 	r.failure = cmp.Or(r.failure, err)
 	r.stopping = true
@@ -158,7 +158,7 @@ func (r *queueRun) cancelWork(cause error) {
 	}
 }
 
-// done() reports whether the run can end: no worker runs, and every record is acknowledged or given back.
+// done reports whether the run can end: no worker runs, and every record is acknowledged or given back.
 func (r *queueRun) done() bool {
 	if !r.stopping || r.working > 0 {
 		return false
@@ -177,7 +177,7 @@ func (r *queueRun) done() bool {
 	return true
 }
 
-// advance() starts all work that is possible now. It returns the time after which it must be called again.
+// advance starts all work that is possible now. It returns the time after which it must be called again.
 func (r *queueRun) advance(at time.Time) time.Duration {
 	if r.stopping {
 		for _, rec := range r.waiting {
@@ -238,7 +238,7 @@ func (r *queueRun) processed(rec *queueRecord, took time.Duration, err error) {
 	}
 }
 
-// acknowledge() adds an acknowledgement to the next request for the partition, unless the member has lost the record.
+// acknowledge adds an acknowledgement to the next request for the partition, unless the member has lost the record.
 func (r *queueRun) acknowledge(rec *queueRecord, t wire.AcknowledgeType) {
 	p := rec.part
 	if p.held[rec.Offset] != rec {
@@ -252,7 +252,7 @@ func acknowledged(rec *queueRecord, t wire.AcknowledgeType) wire.AcknowledgedRec
 	return wire.AcknowledgedRecords{First: rec.Offset, Last: rec.Offset, Types: []wire.AcknowledgeType{t}, Deliveries: int16(rec.Attempt)}
 }
 
-// room() returns how many more records the member should fetch. While all workers are busy, it returns 0 until there is
+// room returns how many more records the member should fetch. While all workers are busy, it returns 0 until there is
 // room for many records: one large request is cheaper than many small ones.
 func (r *queueRun) room() int {
 	want := r.cfg.Workers
@@ -266,7 +266,7 @@ func (r *queueRun) room() int {
 	return 0
 }
 
-// assign() replaces the partitions from which the member fetches.
+// assign replaces the partitions from which the member fetches.
 func (r *queueRun) assign(assignment []wire.AssignedTopic) {
 	for _, p := range r.parts {
 		p.assigned = false

@@ -30,7 +30,7 @@ type Header struct {
 	Value []byte
 }
 
-// bytes() estimates the memory that a record needs until it is acknowledged: its encoded bytes in the batch, and the Record for
+// bytes estimates the memory that a record needs until it is acknowledged: its encoded bytes in the batch, and the Record for
 // the callback.
 func (r *Record) bytes() int {
 	n := recordOverheadBytes + len(r.Key) + len(r.Value)

@@ -37,10 +37,10 @@ func (r *clusterReports) last() (n int, err error) {
 	return len(r.errs), r.errs[len(r.errs)-1]
 }
 
-// The constant "refused" is the text that errors must contain as their cause if no broker listens.
+// refused is the text that errors must contain as their cause if no broker listens.
 const refused = "no broker answers at b1:9092: connection refused"
 
-// must() returns v. It panics if err is not nil.
+// must returns v. It panics if err is not nil.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type retries stores the errors that OnRetry gets for partition t/0.
+// retries stores the errors that OnRetry gets for partition t/0.
 type retries struct {
 	mu   sync.Mutex
 	errs []error
@@ -31,7 +31,7 @@ func (r *retries) retry(topic string, partition int32, err error) {
 	}
 }
 
-// failures() returns the number of errors that match target, and whether the failure is over: the last call of OnRetry had a nil error.
+// failures returns the number of errors that match target, and whether the failure is over: the last call of OnRetry had a nil error.
 func (r *retries) failures(target error) (n int, over bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -51,7 +51,7 @@ func newTransaction(p *TransactionalProducer) (*Transaction, error) {
 		return nil, err
 	}
 	t.ctx, t.cancel = context.WithCancel(p.ctx)
-	t.mu.Lock() // expire() may run at once, and needs t.timer
+	t.mu.Lock() // expire may run at once, and needs t.timer
 	t.timer = time.AfterFunc(p.cfg.TransactionTimeout, t.expire)
 	t.mu.Unlock()
 	return t, nil
@@ -92,7 +92,7 @@ func (t *Transaction) checkOpen() error {
 
 var errTransactionEnded = errors.New("client: the transaction has already been committed or aborted")
 
-// fail() stores the first failure and returns it. All records that are not acknowledged yet fail, too.
+// fail stores the first failure and returns it. All records that are not acknowledged yet fail, too.
 func (t *Transaction) fail(err error) error {
 	t.mu.Lock()
 	first := t.err == nil
@@ -116,7 +116,7 @@ func (t *Transaction) failure() error {
 
 var errTooLong = errors.New("the transaction took too long")
 
-// expire() aborts the transaction after TransactionTimeout. The coordinator aborts it after the same time.
+// expire aborts the transaction after TransactionTimeout. The coordinator aborts it after the same time.
 func (t *Transaction) expire() {
 	err := fmt.Errorf("%w: it was open for %s: make it smaller, or see WithTransactionTimeout", errTooLong, t.producer.cfg.TransactionTimeout)
 	_ = t.fail(withLastError(err, t.records.problem())) // Commit returns this error
@@ -173,7 +173,7 @@ func (t *Transaction) startEnding() bool {
 	return first
 }
 
-// prepare() sends the offsets, and waits until all records and offsets of the transaction are acknowledged.
+// prepare sends the offsets, and waits until all records and offsets of the transaction are acknowledged.
 func (t *Transaction) prepare(ctx context.Context) error {
 	t.records.outstanding.close() // makes Produce fail on other goroutines
 	t.records.endLingerAll()      // sends the last records now, so that they do not wait for the offsets
@@ -186,7 +186,7 @@ func (t *Transaction) prepare(ctx context.Context) error {
 	return t.failure()
 }
 
-// decide() commits the transaction if failure is nil, and otherwise aborts it. A goroutine sends the decision until the
+// decide commits the transaction if failure is nil, and otherwise aborts it. A goroutine sends the decision until the
 // coordinator answers. Before an abort, decide moves the consumers back to their positions before the transaction.
 func (t *Transaction) decide(failure error) {
 	t.timer.Stop()
@@ -202,7 +202,7 @@ func (t *Transaction) decide(failure error) {
 	}
 }
 
-// end() sends the decision and ends the transaction.
+// end sends the decision and ends the transaction.
 func (t *Transaction) end(failure error) {
 	t.mu.Lock()
 	used := t.used
@@ -253,7 +253,7 @@ func (t *Transaction) sendDecision(failure error) error {
 	return abortedBecause(cmp.Or(failure, err))
 }
 
-// settle() ends the transaction. Its records have been acknowledged or dropped.
+// settle ends the transaction. Its records have been acknowledged or dropped.
 func (t *Transaction) settle(outcome error) {
 	_ = t.records.Close() // Close fails only if a callback of t.records calls it
 	t.cancel()

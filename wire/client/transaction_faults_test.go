@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type pipeline is a group of programs that copy records from topic "in" to topic "t". At random times, a program dies and
+// pipeline is a group of programs that copy records from topic "in" to topic "t". At random times, a program dies and
 // starts again.
 type pipeline struct {
 	t       *testing.T
@@ -27,7 +27,7 @@ type pipeline struct {
 	crash map[int]context.CancelFunc
 }
 
-// run() runs the program with this number until the end of the test.
+// run runs the program with this number until the end of the test.
 func (p *pipeline) run(number int) {
 	for p.ctx.Err() == nil {
 		ctx, crash := context.WithCancel(p.ctx)
@@ -44,7 +44,7 @@ func (p *pipeline) run(number int) {
 	}
 }
 
-// copy() runs the program until ctx ends. The program then neither leaves its group nor ends its transaction.
+// copy runs the program until ctx ends. The program then neither leaves its group nor ends its transaction.
 func (p *pipeline) copy(ctx context.Context, number int) error {
 	c, err := client.NewWith(client.Config{Addrs: []string{"b1:9092"}, Dial: p.n.dial, Software: "program " + strconv.Itoa(number)})
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *pipeline) copy(ctx context.Context, number int) error {
 	}
 }
 
-// disturb() causes one fault.
+// disturb causes one fault.
 func (p *pipeline) disturb(random *rand.Rand, b *nativetest.Broker) {
 	number := random.IntN(3)
 	switch random.IntN(6) {
@@ -121,7 +121,7 @@ func TestGroupTransactCopiesExactlyOnceUnderFaults(t *testing.T) {
 				for number := range 3 {
 					p.running.Go(func() { p.run(number) })
 				}
-				time.Sleep(time.Millisecond) // lets all programs begin, since disturb() needs their entries in pipeline.crash
+				time.Sleep(time.Millisecond) // lets all programs begin, since disturb needs their entries in pipeline.crash
 				faults := rand.New(rand.NewPCG(seed, 1))
 				copied := func() bool {
 					return b.Committed("g", "in", 0) == records && b.Committed("g", "in", 1) == records && b.Committed("g", "in", 2) == records

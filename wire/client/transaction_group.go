@@ -208,7 +208,7 @@ func (g *GroupConsumer) awaitTransactions(ctx context.Context) error {
 	return nil
 }
 
-// moveConsumers calls move() for each consumer of the transaction. Only the first call of moveConsumers has an effect.
+// moveConsumers calls move for each consumer of the transaction. Only the first call of moveConsumers has an effect.
 func (t *Transaction) moveConsumers(move func(*GroupConsumer, []groupPosition)) {
 	t.once.Do(func() {
 		for g, positions := range t.byGroup() {
@@ -268,7 +268,7 @@ func (c *Consumer) checkOwned(positions []groupPosition) error {
 	return nil
 }
 
-// rewind() moves the consumer back to the offsets at which an aborted transaction began.
+// rewind moves the consumer back to the offsets at which an aborted transaction began.
 func (c *Consumer) rewind(positions []groupPosition) {
 	c.eachOwned(positions, func(p *consumerPartition, _ Offset) {
 		if p.resume >= 0 {

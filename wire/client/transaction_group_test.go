@@ -27,7 +27,7 @@ func inPipeline(t *testing.T, input []string, f func(t *testing.T, b *nativetest
 	})
 }
 
-// shout() writes the values of the records to topic "t" in capitals.
+// shout writes the values of the records to topic "t" in capitals.
 func shout(ctx context.Context, tx *client.Transaction, records []client.Record) error {
 	for _, r := range records {
 		if err := tx.Produce(ctx, client.Record{Topic: "t", Value: []byte(strings.ToUpper(string(r.Value)))}); err != nil {

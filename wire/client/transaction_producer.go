@@ -117,7 +117,7 @@ func (p *TransactionalProducer) Begin(ctx context.Context) (*Transaction, error)
 	return p.current, nil
 }
 
-// obstacle() returns why Begin, Commit or Close has to wait.
+// obstacle returns why Begin, Commit or Close has to wait.
 func (p *TransactionalProducer) obstacle() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +150,7 @@ func (p *TransactionalProducer) transactOnce(ctx context.Context, f func(*Transa
 	return t.Commit(ctx)
 }
 
-// repeatAborted calls try(), and repeats the call after each abort for a temporary reason, until ctx ends.
+// repeatAborted calls try, and repeats the call after each abort for a temporary reason, until ctx ends.
 func (cl *Client) repeatAborted(ctx context.Context, try func() error) error {
 	for failures := 1; ; failures++ {
 		err := try()
@@ -172,7 +172,7 @@ func (cl *Client) repeatAborted(ctx context.Context, try func() error) error {
 // program that is always too slow.
 const maxTooLong = 2
 
-// repeatable() reports whether a new transaction may succeed after one that was aborted with this error. The codes of
+// repeatable reports whether a new transaction may succeed after one that was aborted with this error. The codes of
 // fenced producers are included, because partitions and groups also return them after a timeout of the transaction. If
 // a newer producer has really fenced this one, the transaction ends with ErrFenced instead.
 func repeatable(err error) bool {
@@ -185,7 +185,7 @@ func repeatable(err error) bool {
 	}
 }
 
-// initialize() gets the producer id and epoch for the next transaction. The coordinator fences older producers, and aborts an open
+// initialize gets the producer id and epoch for the next transaction. The coordinator fences older producers, and aborts an open
 // transaction. The parameter is the identity that the producer has now, or noIdentity for a new producer. If the request has an identity,
 // the coordinator checks it, and refuses a producer that a newer one has replaced.
 func (p *TransactionalProducer) initialize(current wire.ProducerIdentity) {
@@ -201,14 +201,14 @@ func (p *TransactionalProducer) initialize(current wire.ProducerIdentity) {
 	p.proceed(next, err)
 }
 
-// proceed() stores the identity of the next transaction, or why there is none.
+// proceed stores the identity of the next transaction, or why there is none.
 func (p *TransactionalProducer) proceed(next wire.ProducerIdentity, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.identity, p.err = next, err
 }
 
-// ask() sends a request to the transaction coordinator until it is answered, and returns the next identity. It stops only after
+// ask sends a request to the transaction coordinator until it is answered, and returns the next identity. It stops only after
 // a permanent error, or when the producer ends. If the result "repeated" is true, an earlier attempt may have succeeded.
 func (p *TransactionalProducer) ask(q wire.TransactionRequest) (next wire.ProducerIdentity, repeated bool, err error) {
 	for failures := 1; ; failures++ {
@@ -289,7 +289,7 @@ func (p *TransactionalProducer) stop() {
 // clusterChanged implements subscriber. The requests of the producer retry by themselves.
 func (p *TransactionalProducer) clusterChanged() {}
 
-// abandon() implements subscriber: the connections have been closed.
+// abandon implements subscriber: the connections have been closed.
 func (p *TransactionalProducer) abandon() {
 	p.mu.Lock()
 	p.closed = true

@@ -31,7 +31,7 @@ func begin(t *testing.T, p *client.TransactionalProducer, values ...string) *cli
 	return tx
 }
 
-// readable() returns the values that consumers can read in partition 0 of topic t.
+// readable returns the values that consumers can read in partition 0 of topic t.
 func readable(t *testing.T, c *client.Client, opts client.FetchOptions) []string {
 	t.Helper()
 	fetched, err := c.Fetch(t.Context(), "t", 0, 0, opts)
@@ -139,7 +139,7 @@ func TestNewTransactionalProducerFencesTheOlderOne(t *testing.T) {
 	})
 }
 
-// loseAnswers makes the broker carry out requests to end a transaction, but drop each answer for which lose() returns true.
+// loseAnswers makes the broker carry out requests to end a transaction, but drop each answer for which lose returns true.
 func loseAnswers(b *nativetest.Broker, lose func() bool) {
 	b.InterceptTransactions(func(q wire.TransactionRequest, answer func() wire.TransactionReply) (wire.TransactionReply, error) {
 		reply := answer()

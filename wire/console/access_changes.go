@@ -24,7 +24,7 @@ var errLastWayIn = wire.Errorf(wire.PolicyViolation,
 type accessChange func(r *http.Request, security Security, name string) error
 
 // changeUser returns the handler for a form on the page of a user. If the change fails, the handler shows this page with the error.
-// next() returns the address of the page that the browser loads after a successful change.
+// next returns the address of the page that the browser loads after a successful change.
 func (c *Console) changeUser(change accessChange, next func(name string) string) http.Handler {
 	return c.formHandler(func(r *http.Request) (string, error) {
 		security, name := c.source.Security(), r.PostForm.Get("name")
@@ -111,7 +111,7 @@ func (c *Console) deleteUser(r *http.Request, security Security, name string) er
 	return apply(r, security, all)
 }
 
-// grant() adds the ACL that a form describes.
+// grant adds the ACL that a form describes.
 func (c *Console) grant(r *http.Request, security Security, name string) error {
 	principal, err := wire.ParsePrincipal(name)
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *Console) grant(r *http.Request, security Security, name string) error {
 	return apply(r, security, wire.AccessChange{Create: []wire.ACL{acl}})
 }
 
-// revoke() removes the ACL that a form names.
+// revoke removes the ACL that a form names.
 func (c *Console) revoke(r *http.Request, security Security, _ string) error {
 	var acl wire.ACL
 	if err := json.Unmarshal([]byte(r.PostForm.Get("acl")), &acl); err != nil {
@@ -151,7 +151,7 @@ func (p permission) Form() (string, error) {
 	return string(text), err
 }
 
-// apply() changes users and ACLs. After some changes, no user with a password could make further changes. Such a change
+// apply changes users and ACLs. After some changes, no user with a password could make further changes. Such a change
 // fails with errLastWayIn unless the form confirms it.
 func apply(r *http.Request, security Security, change wire.AccessChange) error {
 	if !r.PostForm.Has("sure") && security.LocksOut(change) {

@@ -29,10 +29,10 @@ func newFakeSecurity() *fakeSecurity { return &fakeSecurity{Broker: nativetest.N
 
 func (f *fakeSecurity) ConnectedClients(context.Context) *wire.ConnectedClients { return &f.clients }
 
-// The variable "created" caches the credentials of each user for add(), since creating credentials is slow.
+// created caches the credentials of each user for add, since creating credentials is slow.
 var created = make(map[string][]wire.MechanismCredential)
 
-// add() creates a user whose password is the same as the name.
+// add creates a user whose password is the same as the name.
 func (f *fakeSecurity) add(t *testing.T, user string) {
 	t.Helper()
 	if created[user] == nil {
@@ -47,7 +47,7 @@ func (f *fakeSecurity) add(t *testing.T, user string) {
 	}
 }
 
-// texts() returns all users, ACLs and quotas of the cluster in one text.
+// texts returns all users, ACLs and quotas of the cluster in one text.
 func (f *fakeSecurity) texts(t *testing.T) string {
 	t.Helper()
 	all := f.Users()

@@ -11,7 +11,7 @@ import (
 
 // This file says in plain words what ACLs and limits allow.
 
-// The type right is an operation on a type of resource. ACLs can allow or deny it.
+// right is an operation on a type of resource. ACLs can allow or deny it.
 type right struct {
 	On        wire.ResourceType
 	Operation wire.Operation
@@ -68,7 +68,7 @@ func parseRight(key string) (right, error) {
 	return right{}, wire.Errorf(wire.InvalidRequest, "there is no permission %.50q: choose one from the list", key)
 }
 
-// The type permission says what one or several ACLs allow or deny. The ACLs differ only in their operations.
+// permission says what one or several ACLs allow or deny. The ACLs differ only in their operations.
 type permission struct {
 	Denied bool
 	Does   string // allowed or denied operations, such as "read and write to the topic"
@@ -121,7 +121,7 @@ func newPermission(acl wire.ACL) permission {
 	return p
 }
 
-// listed() joins words as in "read, write to and delete".
+// listed joins words as in "read, write to and delete".
 func listed(words []string) string {
 	last := len(words) - 1
 	if last < 1 {
@@ -158,7 +158,7 @@ var limitWords = []limitWord{
 	{wire.ConnectionCreationRate, "open", "connections per second", 1, "connections per second that they open"},
 }
 
-// parse() returns the value of a quota in Kafka's unit. The text is a number in the unit limitWord.Unit. For a quota in bytes, the text
+// parse returns the value of a quota in Kafka's unit. The text is a number in the unit limitWord.Unit. For a quota in bytes, the text
 // can also have a unit of its own, such as 512 KB or 10 MB/s.
 func (w *limitWord) parse(text string) (float64, error) {
 	value, err := strconv.ParseFloat(text, 64)

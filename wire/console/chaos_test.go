@@ -30,7 +30,7 @@ func serveChaos(t *testing.T, token string, killed *[]string) string {
 	return listener.Addr().String()
 }
 
-// kill() posts a request and returns the status.
+// kill posts a request and returns the status.
 func kill(t *testing.T, address, authorization, body string) int {
 	t.Helper()
 	r := request(t, http.MethodPost, "http://"+address+"/chaos/kill")

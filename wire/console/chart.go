@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type chart shows one or two lines over the last hour, or over a shorter time if the brokers have started recently. The
+// chart shows one or two lines over the last hour, or over a shorter time if the brokers have started recently. The
 // template "chart" draws the lines as SVG, so the page needs no script for them.
 type chart struct {
 	Title string
@@ -20,7 +20,7 @@ type chart struct {
 	Lines []line
 }
 
-// The type line is one line of a chart.
+// line is one line of a chart.
 type line struct {
 	Name string
 	Now  string
@@ -29,7 +29,7 @@ type line struct {
 
 const chartHeight = 100
 
-// The type span is a time range for a chart.
+// span is a time range for a chart.
 type span struct {
 	name    string
 	samples int
@@ -52,13 +52,13 @@ func spanOf(history []wire.Sample) span {
 	return spans[len(spans)-1]
 }
 
-// The type series describes one line of a chart: its name, and a function that returns the value of a sample.
+// series describes one line of a chart: its name, and a function that returns the value of a sample.
 type series struct {
 	name  string
 	value func(*wire.Sample) int64
 }
 
-// newChart returns a chart of a history. It calls format() to turn a value into text.
+// newChart returns a chart of a history. It calls format to turn a value into text.
 func newChart(title, note string, history []wire.Sample, format func(int64) string, lines ...series) chart {
 	over := spanOf(history)
 	c := chart{Title: title, Note: note, Since: over.name, Width: over.samples / over.step, Lines: make([]line, len(lines))}
@@ -80,7 +80,7 @@ func newChart(title, note string, history []wire.Sample, format func(int64) stri
 	return c
 }
 
-// The constant burst is a factor. If the largest value exceeds burst * 90th percentile, the upper edge of the chart is at twice the
+// burst is a factor. If the largest value exceeds burst * 90th percentile, the upper edge of the chart is at twice the
 // 90th percentile. So a short peak does not make the rest of the lines look flat.
 const burst = 5
 

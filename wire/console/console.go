@@ -83,7 +83,7 @@ type Source interface {
 	// change the report.
 	Observe(ctx context.Context) *wire.ClusterReport
 	// GroupProgress describes a group, and explains why it is behind. The result names only the resources for which the function
-	// sees() returns true.
+	// sees returns true.
 	GroupProgress(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error)
 	// WatchGroup is like GroupProgress, but its answer can be two seconds old: all browsers that show the group share one
 	// answer.
@@ -96,7 +96,7 @@ type Source interface {
 	ExplainPartition(ctx context.Context, topic string, partition int32) (wire.Diagnosis, error)
 	// LeaderFailures says for each partition what happens if its leader fails now. The answer has one element for each partition.
 	LeaderFailures(ctx context.Context, partitions []wire.TopicPartition) []wire.Outlook
-	// BrokerFailure says what happens if a broker fails now. The result names only the topics for which the function sees()
+	// BrokerFailure says what happens if a broker fails now. The result names only the topics for which the function sees
 	// returns true.
 	BrokerFailure(ctx context.Context, id wire.BrokerID, sees func(topic string) bool) wire.BrokerOutlook
 	// ListActors lists actors of all brokers. The list is empty before this broker serves clients.
@@ -236,7 +236,7 @@ func (c *Console) routes(metrics map[string]http.Handler) http.Handler {
 	return safely(http.NewCrossOriginProtection().Handler(mux))
 }
 
-// The type route has a path, an action and a handler. Each visitor of the path needs the permission for this action. Many handlers
+// route has a path, an action and a handler. Each visitor of the path needs the permission for this action. Many handlers
 // check further permissions, for example to delete a topic.
 type route struct {
 	pattern string
@@ -352,7 +352,7 @@ func writeText(w http.ResponseWriter, status int, text string) {
 // contentPolicy lets pages load only files of this server.
 const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// safely() adds headers that forbid browsers to run scripts of other sites, guess content types, show the page in a
+// safely adds headers that forbid browsers to run scripts of other sites, guess content types, show the page in a
 // frame, or cache it.
 func safely(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -224,7 +224,7 @@ func newFakeBroker() *fakeBroker {
 	}
 }
 
-// serve() starts a console on a free port of loopback and returns its address.
+// serve starts a console on a free port of loopback and returns its address.
 func serve(t *testing.T, source Source) string {
 	t.Helper()
 	config := DefaultConfig()
@@ -267,7 +267,7 @@ func serveOn(t *testing.T, listener net.Listener, source Source, config Config) 
 	return console
 }
 
-// get() returns status, headers and body of an answer.
+// get returns status, headers and body of an answer.
 func get(t *testing.T, request *http.Request) (int, http.Header, string) {
 	t.Helper()
 	response, err := http.DefaultClient.Do(request)

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The type content is a key, a value or the value of a header, as the pages show it.
+// content is a key, a value or the value of a header, as the pages show it.
 type content struct {
 	Kind  string // "null", "JSON", "text" or "binary"
 	Short string // one line

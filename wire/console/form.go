@@ -27,8 +27,8 @@ func (c *Console) readForm(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// formHandler returns the handler for a form. change() carries out what the form asks, and returns the address of the page that the
-// browser loads next. If change() returns an error, fail() shows the page of the form with this error.
+// formHandler returns the handler for a form. change carries out what the form asks, and returns the address of the page that the
+// browser loads next. If change returns an error, fail shows the page of the form with this error.
 func (c *Console) formHandler(change func(*http.Request) (next string, err error), fail func(http.ResponseWriter, *http.Request, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !c.readForm(w, r) {
@@ -43,7 +43,7 @@ func (c *Console) formHandler(change func(*http.Request) (next string, err error
 	})
 }
 
-// client() returns the visitor as a rights.Client, which checks the visitor's permissions for an action. Without an authorizer, the
+// client returns the visitor as a rights.Client, which checks the visitor's permissions for an action. Without an authorizer, the
 // visitor may do everything.
 func (c *Console) client(r *http.Request, action *rights.Action) rights.Client {
 	if client, ok := r.Context().Value(clientKey{}).(*rights.Client); ok {
@@ -55,7 +55,7 @@ func (c *Console) client(r *http.Request, action *rights.Action) rights.Client {
 	}
 }
 
-// setting() converts a value that the user has entered to the unit of its configuration key. For example, the user can enter 7d for
+// setting converts a value that the user has entered to the unit of its configuration key. For example, the user can enter 7d for
 // retention.ms.
 func setting(key, typed string) (string, error) {
 	value, err := amount.Setting(key, typed)
@@ -68,7 +68,7 @@ func setting(key, typed string) (string, error) {
 // errStarting is the answer to requests for topics or groups before this broker serves clients.
 var errStarting = wire.Errorf(wire.CoordinatorNotAvailable, "the broker is starting: try again in a moment")
 
-// problem() returns an error as a sentence for a page.
+// problem returns an error as a sentence for a page.
 func problem(err error) string { return sentence(cmp.Or(wire.Sentence(err), err.Error())) }
 
 // statusOf returns the HTTP status for the error of a request, or 200 if err is nil.
@@ -88,7 +88,7 @@ func statusOf(err error) int {
 	}
 }
 
-// The type column is a column of a list whose rows have the type T.
+// column is a column of a list whose rows have the type T.
 type column[T any] struct {
 	Key, Name string // Key is "" if users cannot sort the list by this column
 	Note      string
@@ -123,7 +123,7 @@ func linkColumns[T any](columns []column[T], path, filter, sorted string) []colu
 // pageRows is the number of rows of a long list on one page.
 const pageRows = 100
 
-// The type pager shows one page of a long list. The parameter "page" in the URL has the number of the page, from 1 on.
+// pager shows one page of a long list. The parameter "page" in the URL has the number of the page, from 1 on.
 type pager struct {
 	All        int // rows of the whole list
 	from, To   int // half-open range of the rows on this page

@@ -34,10 +34,10 @@ var formats = template.FuncMap{
 	"rfc3339":   func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 }
 
-// count() formats an integer of any type with narrow spaces between thousands: 1 234 567.
+// count formats an integer of any type with narrow spaces between thousands: 1 234 567.
 func count(n reflect.Value) string { return grouped(n.Int()) }
 
-// more() returns a text like "1 more group is" or "2 more groups are".
+// more returns a text like "1 more group is" or "2 more groups are".
 func more(n reflect.Value, singular, plural string) string {
 	if n.Int() == 1 {
 		return "1 more " + singular
@@ -47,7 +47,7 @@ func more(n reflect.Value, singular, plural string) string {
 
 func grouped(n int64) string { return wire.GroupDigits(n, "\u202f") }
 
-// rate() formats n, a count over one wire.SampleTime, as a rate per second. A rate below 10 has up to one digit after the
+// rate formats n, a count over one wire.SampleTime, as a rate per second. A rate below 10 has up to one digit after the
 // decimal point.
 func rate(n int64) string { return decimal(wire.PerSecond(n)) }
 
@@ -58,13 +58,13 @@ func decimal(v float64) string {
 	return grouped(int64(v + 0.5))
 }
 
-// flow() returns the bytes per second, such as 2.5 MiB/s, for a number of bytes that was counted during wire.SampleTime.
+// flow returns the bytes per second, such as 2.5 MiB/s, for a number of bytes that was counted during wire.SampleTime.
 func flow(n int64) string { return volume(n) + "/s" }
 
-// volume() returns the bytes per second like flow, but without "/s" at the end.
+// volume returns the bytes per second like flow, but without "/s" at the end.
 func volume(n int64) string { return sizeOf(int64(wire.PerSecond(n) + 0.5)) }
 
-// size() formats a number of bytes in the largest unit that gives a value of at least 1.
+// size formats a number of bytes in the largest unit that gives a value of at least 1.
 func size(n reflect.Value) string { return sizeOf(n.Int()) }
 
 func sizeOf(bytes int64) string {
@@ -79,7 +79,7 @@ func sizeOf(bytes int64) string {
 	return strconv.FormatFloat(value, 'f', 1, 64) + "\u00a0" + units[unit:unit+1] + "iB"
 }
 
-// duration() formats a duration with two or three digits: 850 µs, 12 ms, 1.5 s.
+// duration formats a duration with two or three digits: 850 µs, 12 ms, 1.5 s.
 func duration(d time.Duration) string {
 	switch {
 	case d < time.Millisecond:
@@ -92,7 +92,7 @@ func duration(d time.Duration) string {
 	return strconv.FormatFloat(d.Seconds(), 'f', 1, 64) + "\u00a0s"
 }
 
-// lasting() formats a duration for people: 45 s, 3 min, 5 h, 2 days.
+// lasting formats a duration for people: 45 s, 3 min, 5 h, 2 days.
 func lasting(d time.Duration) string {
 	switch {
 	case d < 100*time.Second:
@@ -105,7 +105,7 @@ func lasting(d time.Duration) string {
 	return strconv.FormatInt(int64(d/(24*time.Hour)), 10) + "\u00a0days"
 }
 
-// known() is like count(), but returns a dash for an unknown number, which is -1.
+// known is like count, but returns a dash for an unknown number, which is -1.
 func known(n reflect.Value) string {
 	if n.Int() < 0 {
 		return "–"
@@ -115,7 +115,7 @@ func known(n reflect.Value) string {
 
 func nanoseconds(n int64) string { return duration(time.Duration(n)) }
 
-// origin() returns where a configuration value was set.
+// origin returns where a configuration value was set.
 func origin(source wire.ConfigSource) string {
 	switch source {
 	case wire.SourceDynamicTopic:

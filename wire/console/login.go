@@ -24,8 +24,8 @@ const (
 	maxLoginBytes = 16 << 10 // maximum size of a login form
 )
 
-// guard() lets a request pass only if its sender may carry out the action on the cluster. Without an authorizer, all requests
-// pass, with one exception: guard() refuses a change if other machines can reach the port.
+// guard lets a request pass only if its sender may carry out the action on the cluster. Without an authorizer, all requests
+// pass, with one exception: guard refuses a change if other machines can reach the port.
 func (c *Console) guard(action *rights.Action, next http.Handler) http.Handler {
 	if action == rights.Free {
 		return next
@@ -100,7 +100,7 @@ func (c *Console) checkRead(r *http.Request, topic string) error {
 // clientKey is the key of the rights.Client in the context of a request. Without an authorizer, the context has no rights.Client.
 type clientKey struct{}
 
-// identify() returns the user who has sent a request. It looks for a password in the request first, then for a session, and
+// identify returns the user who has sent a request. It looks for a password in the request first, then for a session, and
 // then for a TLS certificate. Without any of them, the user is wire.Anonymous. ACLs can give permissions to wire.Anonymous,
 // too.
 func (c *Console) identify(r *http.Request, view wire.View) (wire.Principal, error) {
@@ -165,7 +165,7 @@ func (c *Console) refuseLogin(w http.ResponseWriter, r *http.Request, err error)
 	}
 }
 
-// refuse() answers a request whose sender lacks a permission. People who have not logged in get the login page.
+// refuse answers a request whose sender lacks a permission. People who have not logged in get the login page.
 func (c *Console) refuse(w http.ResponseWriter, r *http.Request, client *rights.Client, err error) {
 	fromBrowser := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 	switch anonymous := client.Caller.Principal == wire.Anonymous; {

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type users has the passwords of a cluster. It implements wire.Credentials.
+// users has the passwords of a cluster. It implements wire.Credentials.
 type users map[string]wire.ScramCredential
 
 func (u users) Credential(user string, m wire.ScramMechanism) (wire.ScramCredential, bool) {
@@ -31,7 +31,7 @@ func (u users) Example(m wire.ScramMechanism) (wire.ScramCredential, bool) {
 
 func (users) Secret() []byte { return []byte("secret of the cluster") }
 
-// The variable "derived" caches the credentials for users.set, by password, since deriving them is slow.
+// derived caches the credentials for users.set, by password, since deriving them is slow.
 var derived = make(map[string]wire.ScramCredential)
 
 func (u users) set(t *testing.T, user, password string) {
@@ -47,7 +47,7 @@ func (u users) set(t *testing.T, user, password string) {
 	u[user] = credential
 }
 
-// The type secured is a console of a broker with an authorizer. The user "admin" may do everything, the user "viewer" may
+// secured is a console of a broker with an authorizer. The user "admin" may do everything, the user "viewer" may
 // describe the cluster, and the user "nobody" may do nothing. The password of each user is its name.
 type secured struct {
 	url     string
@@ -95,7 +95,7 @@ func newSecured(t *testing.T, public bool, change func(*Config)) *secured {
 	return s
 }
 
-// status() requests a path as a user, and returns the HTTP status. If the user is "", the request has no password.
+// status requests a path as a user, and returns the HTTP status. If the user is "", the request has no password.
 func (s *secured) status(t *testing.T, user, path string) int {
 	t.Helper()
 	r := request(t, http.MethodGet, s.url+path)
@@ -106,7 +106,7 @@ func (s *secured) status(t *testing.T, user, path string) int {
 	return status
 }
 
-// page() requests a path as a user, and returns the body of the answer.
+// page requests a path as a user, and returns the body of the answer.
 func (s *secured) page(t *testing.T, user, path string) string {
 	t.Helper()
 	r := request(t, http.MethodGet, s.url+path)
@@ -192,7 +192,7 @@ func TestPagesAreUnavailableUntilBrokerHasACLs(t *testing.T) {
 	}
 }
 
-// The type browser follows redirects, keeps cookies, and asks for HTML.
+// browser follows redirects, keeps cookies, and asks for HTML.
 type browser struct {
 	t      *testing.T
 	client *http.Client

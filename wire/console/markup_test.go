@@ -77,7 +77,7 @@ func TestMarkupCheckFindsProblems(t *testing.T) {
 	}
 }
 
-// The type markup has the links and the fields of an HTML page, and the problems that parseMarkup has found there.
+// markup has the links and the fields of an HTML page, and the problems that parseMarkup has found there.
 type markup struct {
 	links    []string
 	found    []string // problems
@@ -90,7 +90,7 @@ func (m *markup) problem(format string, args ...any) {
 	m.found = append(m.found, fmt.Sprintf(format, args...))
 }
 
-// problems() returns all problems of the page, sorted.
+// problems returns all problems of the page, sorted.
 func (m *markup) problems() []string {
 	for id, name := range m.fields {
 		if !m.labelled[id] {
@@ -158,7 +158,7 @@ func parseMarkup(page string) (*markup, error) {
 	}
 }
 
-// element() checks the attributes of an HTML element, and notes its links, ids and fields.
+// element checks the attributes of an HTML element, and notes its links, ids and fields.
 func (m *markup) element(e xml.StartElement, inLabel bool) {
 	name := e.Name.Local
 	for _, a := range e.Attr {

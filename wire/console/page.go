@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/rights"
 )
 
-// pages() parses the templates when the first page is requested. If the program parsed them at its start, all commands would start later.
+// pages parses the templates when the first page is requested. If the program parsed them at its start, all commands would start later.
 var pages = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(formats).ParseFS(assets, "assets/*.html"))
 })
@@ -21,7 +21,7 @@ var navigation = []navigationEntry{{"/", "Overview"}, {"/topics", "Topics"}, {"/
 
 type navigationEntry struct{ Path, Name string }
 
-// The type frame has the values that all pages show.
+// frame has the values that all pages show.
 type frame struct {
 	Title      string
 	Version    string
@@ -60,7 +60,7 @@ func (c *Console) frame(r *http.Request, title string) frame {
 	return f
 }
 
-// render() builds the whole page before it sends the first byte, so that a failure can still be answered with an error.
+// render builds the whole page before it sends the first byte, so that a failure can still be answered with an error.
 func (c *Console) render(w http.ResponseWriter, status int, name string, page any) {
 	var body bytes.Buffer
 	if err := pages().ExecuteTemplate(&body, name, page); err != nil {

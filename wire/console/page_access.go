@@ -42,7 +42,7 @@ type accessFrame struct {
 	Private bool     // whether no program in the network can read the passwords in forms
 }
 
-// The type again is the form with which a user confirms a dangerous change.
+// again is the form with which a user confirms a dangerous change.
 type again struct {
 	Path   string
 	Fields url.Values
@@ -52,7 +52,7 @@ type again struct {
 // "show" to see the data, and the permission "change" to use the forms. The returned Security is nil if the page must show no data. The field
 // Closed then says why.
 //
-// guard() has already checked one permission. But after a failed form, this was the permission for the change, not that for reading.
+// guard has already checked one permission. But after a failed form, this was the permission for the change, not that for reading.
 func (c *Console) accessFrame(r *http.Request, title, tab string, show, change *rights.Action, err error) (accessFrame, Security) {
 	page := accessFrame{frame: c.frame(r, title+" · Troupe"), Tab: tab, Private: c.isPrivate(r)}
 	page.Still = tab != clientsPath
@@ -120,7 +120,7 @@ type userRow struct {
 // maxListedPermissions is the maximum number of permissions that the list of users shows for each user.
 const maxListedPermissions = 3
 
-// The type question is the form "May alice read orders?", with its answer.
+// question is the form "May alice read orders?", with its answer.
 type question struct {
 	User, Right, Name, Host string
 	Problem                 string
@@ -128,7 +128,7 @@ type question struct {
 	Does                    permission          // the permission that the question is about
 }
 
-// access() serves the page with all users.
+// access serves the page with all users.
 func (c *Console) access(w http.ResponseWriter, r *http.Request) { c.renderAccess(w, r, nil) }
 
 func (c *Console) renderAccess(w http.ResponseWriter, r *http.Request, err error) {
@@ -175,7 +175,7 @@ func isSuperUser(security Security, name string) bool {
 	return err == nil && checked.Explanation.Reason == wire.BySuperUser
 }
 
-// ask() answers the question as "troupe acl check" does.
+// ask answers the question as "troupe acl check" does.
 func (q *question) ask(security Security) {
 	if q.User == "" {
 		return
@@ -223,7 +223,7 @@ type userPage struct {
 	Everybody []permission // permissions of User:*, which all users have
 }
 
-// user() serves the page of a user.
+// user serves the page of a user.
 func (c *Console) user(w http.ResponseWriter, r *http.Request) {
 	c.renderUser(w, r, r.URL.Query().Get("name"), nil)
 }

@@ -44,7 +44,7 @@ const (
 	maxActorRows = 25
 )
 
-// actors() serves the page with the actors of all brokers, or of one.
+// actors serves the page with the actors of all brokers, or of one.
 func (c *Console) actors(w http.ResponseWriter, r *http.Request) {
 	c.renderActors(w, r, http.StatusOK, "")
 }
@@ -73,7 +73,7 @@ func (c *Console) renderActors(w http.ResponseWriter, r *http.Request, status in
 	c.render(w, status, "actors.html", page)
 }
 
-// fill() adds the actors to the page.
+// fill adds the actors to the page.
 func (page *actorsPage) fill(list *wire.ActorList, limit int, now time.Time) {
 	page.Missing = list.Missing
 	chaos := false
@@ -108,7 +108,7 @@ func actorsURL(broker wire.BrokerID, filter string) string {
 	return "/actors?" + query.Encode()
 }
 
-// below() returns a filter that finds the actors that the named actor supervises. For a shard such as "groups/3", it also
+// below returns a filter that finds the actors that the named actor supervises. For a shard such as "groups/3", it also
 // finds the groups of the broker's other shards.
 func below(name string) string {
 	kind, rest, _ := strings.Cut(name, "/")

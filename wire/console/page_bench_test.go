@@ -63,7 +63,7 @@ func (v *manyTopics) Topic(name string) (wire.Topic, bool) {
 	return topic, ok
 }
 
-// The type reporting is a fakeBroker that returns the same report for each page, because all pages of a real broker share
+// reporting is a fakeBroker that returns the same report for each page, because all pages of a real broker share
 // one report.
 type reporting struct {
 	*fakeBroker

@@ -30,7 +30,7 @@ type ledPartition struct {
 	Next      wire.Outlook // what happens if the broker fails now
 }
 
-// broker() serves the page of one broker.
+// broker serves the page of one broker.
 func (c *Console) broker(w http.ResponseWriter, r *http.Request) {
 	page := brokerPage{ID: r.PathValue("id")}
 	page.frame = c.frame(r, "Broker "+page.ID+" · Troupe")

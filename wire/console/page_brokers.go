@@ -30,7 +30,7 @@ type brokerRow struct {
 	history []wire.Sample
 }
 
-// brokers() serves the page with all brokers.
+// brokers serves the page with all brokers.
 func (c *Console) brokers(w http.ResponseWriter, r *http.Request) {
 	c.renderBrokers(w, r, http.StatusOK, "")
 }
@@ -105,7 +105,7 @@ type troubledList struct {
 // maxTroubled is the maximum number of partitions in a troubledList.
 const maxTroubled = 12
 
-// troubled() returns the offline and under-replicated partitions of the topics that the visitor may see.
+// troubled returns the offline and under-replicated partitions of the topics that the visitor may see.
 func (c *Console) troubled(r *http.Request, report *wire.ClusterReport) troubledList {
 	list, client := troubledList{}, c.client(r, rights.Explain)
 	for _, p := range report.Troubled {
@@ -123,7 +123,7 @@ func (c *Console) troubled(r *http.Request, report *wire.ClusterReport) troubled
 	return list
 }
 
-// countTroubled counts the offline and under-replicated partitions of the topics for which the function sees() returns true.
+// countTroubled counts the offline and under-replicated partitions of the topics for which the function sees returns true.
 func countTroubled(view wire.View, report *wire.ClusterReport, sees func(topic string) bool) (count int) {
 	for i := range report.Topics {
 		t := &report.Topics[i]

@@ -31,7 +31,7 @@ type clientRow struct {
 	Ago  time.Duration // since the oldest connection of the client began
 }
 
-// clients() serves the page with the connected clients.
+// clients serves the page with the connected clients.
 func (c *Console) clients(w http.ResponseWriter, r *http.Request) {
 	frame, security := c.accessFrame(r, "Clients", clientsPath, rights.ListClients, rights.ListClients, nil)
 	page := clientsPage{accessFrame: frame, Filter: r.URL.Query().Get("filter")}

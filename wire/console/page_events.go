@@ -26,7 +26,7 @@ type eventRow struct {
 	Key   string // identifies the row when the page is updated
 }
 
-// events() serves the page that says what happened lately.
+// events serves the page that says what happened lately.
 func (c *Console) events(w http.ResponseWriter, r *http.Request) {
 	page := eventsPage{frame: c.frame(r, "Events · Troupe")}
 	page.Here = "/"

@@ -47,7 +47,7 @@ var groupColumns = []column[wire.GroupReport]{
 	{Key: "members", Name: "Members", value: func(g *wire.GroupReport) int64 { return int64(g.Members) }},
 }
 
-// groups() serves the page with all groups.
+// groups serves the page with all groups.
 func (c *Console) groups(w http.ResponseWriter, r *http.Request) {
 	page := groupsPage{frame: c.frame(r, "Groups · Troupe"), Filter: r.URL.Query().Get("filter"), Sort: r.URL.Query().Get("sort")}
 	var groups []*wire.GroupReport
@@ -138,7 +138,7 @@ type rebalanceRow struct {
 	Longest *wire.PartitionPause // nil if every partition always had an owner
 }
 
-// group() serves the page of a group. The name of the group is a parameter of the URL and not a part of the path, because the
+// group serves the page of a group. The name of the group is a parameter of the URL and not a part of the path, because the
 // name can have any characters.
 func (c *Console) group(w http.ResponseWriter, r *http.Request) {
 	name := r.URL.Query().Get("group")
@@ -153,8 +153,8 @@ func (c *Console) group(w http.ResponseWriter, r *http.Request) {
 	c.render(w, http.StatusOK, "group.html", page)
 }
 
-// progress() returns the progress of a group, without the topics that the visitor may not see. It gets the progress from
-// the function read(), which is Source.GroupProgress or Source.WatchGroup.
+// progress returns the progress of a group, without the topics that the visitor may not see. It gets the progress from
+// the function read, which is Source.GroupProgress or Source.WatchGroup.
 func (c *Console) progress(
 	r *http.Request, id wire.GroupID, read func(context.Context, wire.GroupID, func(wire.Resource) bool) (*wire.GroupProgress, error),
 ) (*wire.GroupProgress, error) {

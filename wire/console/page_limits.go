@@ -32,7 +32,7 @@ type limitRow struct {
 // limitForm has the fields of the forms that set and remove limits.
 type limitForm struct{ User, ClientID, IP, Key, Value string }
 
-// limits() serves the page with all limits.
+// limits serves the page with all limits.
 func (c *Console) limits(w http.ResponseWriter, r *http.Request) {
 	c.renderLimits(w, r, limitForm{}, nil)
 }

@@ -37,13 +37,13 @@ type healthNote struct {
 	Alert    *alert // problem that does not make the cluster unhealthy yet, or nil
 }
 
-// The type alert is a problem that an operator should look at, with the address of a page that has more about the problem.
+// alert is a problem that an operator should look at, with the address of a page that has more about the problem.
 type alert struct{ Text, URL string }
 
 // partitionCounts counts the partitions of all topics.
 type partitionCounts struct{ All, Offline, UnderReplicated int }
 
-// overview() serves the page of the cluster.
+// overview serves the page of the cluster.
 func (c *Console) overview(w http.ResponseWriter, r *http.Request) {
 	// In older versions, the list of topics was at this address. Old links to a filtered list still work.
 	if filter := r.URL.Query().Get("filter"); filter != "" {
@@ -96,7 +96,7 @@ func noteHealth(h *wire.ClusterHealth) healthNote {
 	return n
 }
 
-// sentence() returns a text with a capital letter and a full stop.
+// sentence returns a text with a capital letter and a full stop.
 func sentence(text string) string {
 	if text == "" {
 		return ""

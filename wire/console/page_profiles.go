@@ -30,7 +30,7 @@ var profileNotes = map[string]string{
 	"threadcreate": "what created the threads of the operating system",
 }
 
-// profiles() serves the list of profiles.
+// profiles serves the list of profiles.
 func (c *Console) profiles(w http.ResponseWriter, r *http.Request) {
 	page := profilesPage{frame: c.frame(r, "Profiles · Troupe"), Host: r.Host}
 	page.Still = true

@@ -23,7 +23,7 @@ type recordPage struct {
 	Prev, Next string // addresses of the pages for the offsets before and after, or ""
 }
 
-// record() serves the page of a record.
+// record serves the page of a record.
 func (c *Console) record(w http.ResponseWriter, r *http.Request) {
 	c.renderRecord(w, r, http.StatusOK, "")
 }
@@ -117,7 +117,7 @@ func (c *Console) findRecord(r *http.Request, name, partition, offset string, li
 	return row, browsed.HighWatermark, err
 }
 
-// The type sending has the fields of the form that sends a record, as the user has typed them.
+// sending has the fields of the form that sends a record, as the user has typed them.
 type sending struct {
 	Partition, Key, Value, Headers string
 	Tombstone                      bool
@@ -127,7 +127,7 @@ type sending struct {
 // sendTime is the time limit for the in-sync replicas to store a record that the console sends.
 const sendTime = 10 * time.Second
 
-// send() produces the record that a form describes, and then shows the page of this record.
+// send produces the record that a form describes, and then shows the page of this record.
 func (c *Console) send(w http.ResponseWriter, r *http.Request) {
 	if !c.readForm(w, r) {
 		return
@@ -148,7 +148,7 @@ func (c *Console) send(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, recordURL(r.PathValue("name"), partition, rec.Offset)+"?sent=1", http.StatusSeeOther)
 }
 
-// parse() reads the form. If the form names no partition, parse returns partition -1, and produce() chooses a partition.
+// parse reads the form. If the form names no partition, parse returns partition -1, and produce chooses a partition.
 func (f *sending) parse() (partition int32, rec record.Record, err error) {
 	partition = -1
 	if f.Partition != "" {
@@ -222,7 +222,7 @@ func recordURL(name string, partition int32, offset wire.Offset) string {
 	return topicURL(name, "records", strconv.Itoa(int(partition)), strconv.FormatInt(int64(offset), 10))
 }
 
-// produce() sends a record, waits until all in-sync replicas have it, and returns its partition and offset.
+// produce sends a record, waits until all in-sync replicas have it, and returns its partition and offset.
 func (c *Console) produce(r *http.Request, partition int32, rec *record.Record) (int32, wire.Offset, error) {
 	topics := c.source.Topics()
 	if topics == nil {

@@ -32,7 +32,7 @@ const (
 	wholeBytes = 16 << 20
 )
 
-// records() serves a page with records.
+// records serves a page with records.
 func (c *Console) records(w http.ResponseWriter, r *http.Request) {
 	c.renderRecords(w, r, http.StatusOK, sending{})
 }
@@ -103,7 +103,7 @@ func (c *Console) readRecords(r *http.Request, page *recordsPage) error {
 	return nil
 }
 
-// ends() returns ranges that begin at the high watermarks of the partitions. If the leader of a partition does not answer,
+// ends returns ranges that begin at the high watermarks of the partitions. If the leader of a partition does not answer,
 // the range covers the whole partition.
 func ends(r *http.Request, topics Topics, topic wire.TopicID, ranges []wire.BrowseRange) []wire.BrowseRange {
 	after := slices.Clone(ranges)
@@ -185,7 +185,7 @@ func (p *recordsPage) firstIsNewest(r *http.Request, topics Topics) bool {
 	return true
 }
 
-// unread() returns why a partition cannot be read. If the partition is offline, unread returns an error that names the
+// unread returns why a partition cannot be read. If the partition is offline, unread returns an error that names the
 // replicas. Otherwise, it returns err.
 func (c *Console) unread(topic *wire.Topic, partition int32, err error) error {
 	if view := c.source.View(); err != nil && view != nil {
@@ -196,7 +196,7 @@ func (c *Console) unread(topic *wire.Topic, partition int32, err error) error {
 	return err
 }
 
-// ranges() returns the range of offsets that the page reads from each partition.
+// ranges returns the range of offsets that the page reads from each partition.
 func (c *Console) ranges(r *http.Request, topics Topics, topic *wire.Topic, q recordsQuery) ([]wire.BrowseRange, error) {
 	if q.cursor != "" {
 		return parseCursor(q.cursor, q.Newest() && !q.Follow, topic)

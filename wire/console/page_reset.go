@@ -115,7 +115,7 @@ func (c *Console) planReset(r *http.Request, g *wire.GroupProgress, topic, to, v
 	return rows, nil
 }
 
-// reset() sets the offsets that the preview has shown.
+// reset sets the offsets that the preview has shown.
 func (c *Console) reset(w http.ResponseWriter, r *http.Request) {
 	if !c.readForm(w, r) {
 		return
@@ -134,7 +134,7 @@ func (c *Console) reset(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, groupURL(name), http.StatusSeeOther)
 }
 
-// commit() sets the offsets of a group that has no members. If the group has members, the coordinator refuses the commit.
+// commit sets the offsets of a group that has no members. If the group has members, the coordinator refuses the commit.
 func (c *Console) commit(r *http.Request, group string, offsets []string) error {
 	if c.source.View() == nil {
 		return errStarting

@@ -74,7 +74,7 @@ type configRow struct {
 	Default string // default value of a changed key, or ""
 }
 
-// topic() serves the page of a topic.
+// topic serves the page of a topic.
 func (c *Console) topic(w http.ResponseWriter, r *http.Request) {
 	c.renderTopic(w, r, http.StatusOK, "")
 }

@@ -42,7 +42,7 @@ type newTopic struct {
 	Problem                             string
 }
 
-// topics() serves the page with all topics.
+// topics serves the page with all topics.
 func (c *Console) topics(w http.ResponseWriter, r *http.Request) {
 	c.renderTopics(w, r, http.StatusOK, newTopic{})
 }
@@ -102,7 +102,7 @@ func (c *Console) createTopic(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, topicURL(asked.Name), http.StatusSeeOther)
 }
 
-// parse() reads the form. Empty numbers mean the defaults of the cluster.
+// parse reads the form. Empty numbers mean the defaults of the cluster.
 func (f *newTopic) parse() (wire.NewTopic, error) {
 	topic := wire.NewTopic{Name: f.Name, Partitions: -1, ReplicationFactor: -1}
 	if text := strings.TrimSpace(f.Partitions); text != "" {

@@ -24,7 +24,7 @@ type moveRow struct {
 	Done int // percentage of the bytes that are already copied; -1 if unknown
 }
 
-// moves() returns the reassignments. It leaves out those that have ended after the brokers sent their reports.
+// moves returns the reassignments. It leaves out those that have ended after the brokers sent their reports.
 func (c *Console) moves(r *http.Request, report *wire.ClusterReport) moveList {
 	moves, view := slices.Clone(report.Moves), c.source.View()
 	moves = slices.DeleteFunc(moves, func(m wire.Move) bool {

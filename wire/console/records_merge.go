@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type merged has the records of several partitions, in one list.
+// merged has the records of several partitions, in one list.
 type merged struct {
 	Records []recordRow
 	Gaps    []gap // partitions that could not be read
@@ -21,13 +21,13 @@ type recordRow struct {
 	wire.BrowsedRecord
 }
 
-// The type gap is a partition that could not be read.
+// gap is a partition that could not be read.
 type gap struct {
 	Partition int32
 	Err       error
 }
 
-// merge() combines the records that the leaders of several partitions have returned for the given ranges of offsets. It orders the
+// merge combines the records that the leaders of several partitions have returned for the given ranges of offsets. It orders the
 // records by time, but never changes the order within a partition. The field Next of the result has the ranges for the next page. Each
 // range continues after the last record of its partition on this page.
 func merge(ranges []wire.BrowseRange, browsed []wire.BrowsedPartition, backwards bool, limit int) merged {
@@ -83,7 +83,7 @@ func merge(ranges []wire.BrowseRange, browsed []wire.BrowsedPartition, backwards
 	return m
 }
 
-// interleave() adds the records of a page to those that the previous pages of the search have found. It orders them by time, but
+// interleave adds the records of a page to those that the previous pages of the search have found. It orders them by time, but
 // never changes the order within a partition.
 func interleave(found, added []recordRow, backwards bool) []recordRow {
 	if len(found) == 0 {

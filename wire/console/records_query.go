@@ -103,7 +103,7 @@ func (q recordsQuery) End(follow bool) recordsQuery {
 	return recordsQuery{Partition: q.Partition, Start: "newest", Key: q.Key, Text: q.Text, Header: q.Header, Follow: follow}
 }
 
-// partitions() returns the partitions to read.
+// partitions returns the partitions to read.
 func (q recordsQuery) partitions(topic *wire.Topic) ([]int32, error) {
 	if q.Partition == "" {
 		if topic.Partitions > maxBrowsed {
@@ -122,7 +122,7 @@ func (q recordsQuery) partitions(topic *wire.Topic) ([]int32, error) {
 	return []int32{int32(n)}, nil
 }
 
-// keys() returns the keys to search for. The pages show a binary key as 0x and hex digits. Users can type a binary key in the
+// keys returns the keys to search for. The pages show a binary key as 0x and hex digits. Users can type a binary key in the
 // same form.
 func (q recordsQuery) keys() [][]byte {
 	if q.Key == "" {

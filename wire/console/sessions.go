@@ -14,7 +14,7 @@ const (
 	maxSessions = 1000
 )
 
-// The type sessions has the sessions of browsers that have logged in. Other brokers do not know these sessions, so users log
+// sessions has the sessions of browsers that have logged in. Other brokers do not know these sessions, so users log
 // in at each broker.
 type sessions struct {
 	mu   sync.Mutex
@@ -27,7 +27,7 @@ type session struct {
 	ends      time.Time
 }
 
-// start() returns the value of the cookie for a user who has logged in. If there are too many sessions, the oldest one ends.
+// start returns the value of the cookie for a user who has logged in. If there are too many sessions, the oldest one ends.
 func (s *sessions) start(user wire.Principal, credentials wire.Credentials, now time.Time) (cookie string) {
 	cookie = rand.Text()
 	s.mu.Lock()
@@ -48,7 +48,7 @@ func (s *sessions) start(user wire.Principal, credentials wire.Credentials, now 
 	return cookie
 }
 
-// find() returns the user of a session. A session also ends when its user is removed or gets another password.
+// find returns the user of a session. A session also ends when its user is removed or gets another password.
 func (s *sessions) find(cookie string, credentials wire.Credentials, now time.Time) (wire.Principal, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

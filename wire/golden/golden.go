@@ -50,7 +50,7 @@ func Check(t *testing.T, file string, encoded map[string][]byte) {
 
 var text = regexp.MustCompile(`[ -~]{3,}`)
 
-// readable() returns b in hexadecimal, but shows each text in b as a quoted string.
+// readable returns b in hexadecimal, but shows each text in b as a quoted string.
 func readable(b []byte) string {
 	var parts []string
 	add := func(b []byte) {

@@ -19,7 +19,7 @@ import (
 // A token is a message of the mechanism. A client whose authentication expires sends SaslHandshake again. If the requests
 // come in another order, the broker closes the connection.
 
-// The type authentication is the state of a connection to a listener with SASL.
+// authentication is the state of a connection to a listener with SASL.
 type authentication struct {
 	session  *sasl.Session // nil if the listener has no SASL
 	versions bool          // the client has received the API versions of the broker

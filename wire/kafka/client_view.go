@@ -24,7 +24,7 @@ func (c *conn) clientView() clientView {
 	return v
 }
 
-// controller() returns the broker to which clients should send administrative requests. If the clients cannot connect to the controller,
+// controller returns the broker to which clients should send administrative requests. If the clients cannot connect to the controller,
 // it returns this broker, since some clients fail without a controller. Every broker forwards administrative requests to the controller.
 func (v *clientView) controller() wire.BrokerID {
 	if controller, ok := v.broker(v.Controller()); ok {
@@ -33,7 +33,7 @@ func (v *clientView) controller() wire.BrokerID {
 	return v.self
 }
 
-// broker() returns a broker, unless it is fenced or the clients cannot connect to it.
+// broker returns a broker, unless it is fenced or the clients cannot connect to it.
 func (v *clientView) broker(id wire.BrokerID) (wire.Broker, bool) {
 	for _, b := range v.brokers {
 		if b.ID == id {
@@ -43,7 +43,7 @@ func (v *clientView) broker(id wire.BrokerID) (wire.Broker, bool) {
 	return wire.Broker{}, false
 }
 
-// partition() returns the state of a partition. Replicas on brokers without the listener are offline for the clients. If the clients
+// partition returns the state of a partition. Replicas on brokers without the listener are offline for the clients. If the clients
 // cannot connect to a leader, the field Leader is NoBroker, and the error code is the reason.
 func (v *clientView) partition(topic wire.TopicID, number int32) (wire.Partition, wire.ErrorCode) {
 	p, ok := v.Partition(topic, number)

@@ -18,11 +18,11 @@ import (
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
 
-// errClose makes serve() close the connection. If invalid input is the cause, the function that returns errClose has already
+// errClose makes serve close the connection. If invalid input is the cause, the function that returns errClose has already
 // counted and logged this input.
 var errClose = errors.New("connection is to be closed")
 
-// The type conn is the connection of one client. The goroutine that runs serve() is called the reader. It owns the fields of conn, with two
+// conn is the connection of one client. The goroutine that runs serve is called the reader. It owns the fields of conn, with two
 // exceptions. First, conn.queue has a lock, since the writer goroutine and the actors that complete Produce requests use the queue, too.
 // Second, the goroutine of checkIdle reads the atomic fields, and owns those fields of idleState that are not atomic.
 type conn struct {
@@ -35,7 +35,7 @@ type conn struct {
 	deadline time.Time // time limit for the next request; zero without a limit
 	quota    throttle.Client
 	in       *frames
-	request  request // the request that serve() handles now
+	request  request // the request that serve handles now
 	queue    produceQueue
 	encode   func(b []byte, p *produceRequest) []byte // method encodeProduced; stored, so that no request allocates a method value
 	send     func(b []byte) error                     // method write; stored for the same reason
@@ -43,7 +43,7 @@ type conn struct {
 
 	writer    sync.WaitGroup
 	writes    bool          // the writer goroutine runs
-	ended     chan struct{} // closed when serve() ends
+	ended     chan struct{} // closed when serve ends
 	names     names
 	positions map[wire.TopicPartition]int // map that refuseDuplicates reuses
 	fetch     fetchState
@@ -70,7 +70,7 @@ func newConn(s *Server, n net.Conn, caller wire.Caller, logins *sasl.Server) *co
 	return c
 }
 
-// client() returns the client with its rights for the present request. Only the reader goroutine may call it.
+// client returns the client with its rights for the present request. Only the reader goroutine may call it.
 func (c *conn) client() rights.Client {
 	return rights.Client{
 		View: c.server.backend.View(), Caller: &c.caller, Action: c.request.api.action, Now: c.request.received, Log: c.server.config.Audit, Used: &c.used,
@@ -80,7 +80,7 @@ func (c *conn) client() rights.Client {
 
 func (c *conn) peer() string { return c.net.RemoteAddr().String() }
 
-// serve() answers requests until the connection ends.
+// serve answers requests until the connection ends.
 func (c *conn) serve() {
 	defer c.end()
 	defer func() {
@@ -107,7 +107,7 @@ func (c *conn) serve() {
 	}
 }
 
-// rest() pauses the connection if the client has exceeded a quota. Meanwhile, other goroutines still answer the Produce requests
+// rest pauses the connection if the client has exceeded a quota. Meanwhile, other goroutines still answer the Produce requests
 // in flight.
 func (c *conn) rest() {
 	if c.quota.Millis() > 0 {
@@ -141,7 +141,7 @@ func (c *conn) readFailed(err error) {
 	}
 }
 
-// end() closes the connection and releases its memory. Produce requests that are still in flight get no answer.
+// end closes the connection and releases its memory. Produce requests that are still in flight get no answer.
 func (c *conn) end() {
 	c.queue.close()
 	close(c.ended)
@@ -198,7 +198,7 @@ func (c *conn) serveFrame(f frame) error {
 	return err
 }
 
-// write() sends all of b. If that fails, it closes the connection.
+// write sends all of b. If that fails, it closes the connection.
 func (c *conn) write(b []byte) error {
 	for len(b) > 0 {
 		n, err := c.net.Write(b[:min(len(b), writeBytes)])
@@ -212,7 +212,7 @@ func (c *conn) write(b []byte) error {
 	return nil
 }
 
-// wrote() counts n bytes that the connection has written.
+// wrote counts n bytes that the connection has written.
 func (c *conn) wrote(n int) {
 	c.idle.wrote.Add(int64(n))
 	c.server.metrics.sent.Add(float64(n))
@@ -250,7 +250,7 @@ func (c *conn) writeLater() {
 	})
 }
 
-// context() returns the context with which a request waits for actors. The context ends after the given number of milliseconds, and at
+// context returns the context with which a request waits for actors. The context ends after the given number of milliseconds, and at
 // the latest after IdleTimeout. The time until the caller cancels the context does not count against the client's quota.
 func (c *conn) context(millis int32) (context.Context, context.CancelFunc) {
 	limit := min(time.Duration(max(millis, 0))*time.Millisecond, c.server.config.IdleTimeout)
@@ -262,7 +262,7 @@ func (c *conn) context(millis int32) (context.Context, context.CancelFunc) {
 	}
 }
 
-// The type "names" keeps one copy of each topic name and transactional id that the client uses. So further requests do not allocate
+// names keeps one copy of each topic name and transactional id that the client uses. So further requests do not allocate
 // these strings again.
 type names struct{ known map[string]string }
 

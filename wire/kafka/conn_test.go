@@ -58,7 +58,7 @@ func inBubble(t *testing.T, f func(s *Server, client net.Conn), tune ...func(*Co
 	})
 }
 
-// The type addressed is a pipe with a remote address, which the server needs for its log.
+// addressed is a pipe with a remote address, which the server needs for its log.
 type addressed struct{ net.Conn }
 
 func (addressed) RemoteAddr() net.Addr { return &net.TCPAddr{} }

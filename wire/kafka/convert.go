@@ -30,7 +30,7 @@ func replicas(numbers []int32) []wire.BrokerID {
 	return ids
 }
 
-// millis() converts milliseconds from a request to a duration. A negative number counts as 0.
+// millis converts milliseconds from a request to a duration. A negative number counts as 0.
 func millis(n int32) time.Duration { return time.Duration(max(n, 0)) * time.Millisecond }
 
 // durationOf converts milliseconds from a request to a duration, at most the longest possible one. A negative number counts as 0.

@@ -2,7 +2,7 @@ package kafka
 
 import "encoding/binary"
 
-// The type decoder reads Kafka's primitive types. If a read goes beyond the end of the data, decoder.bad becomes true,
+// decoder reads Kafka's primitive types. If a read goes beyond the end of the data, decoder.bad becomes true,
 // and all further reads return zero. So a caller can check decoder.bad just once, after the last read.
 type decoder struct {
 	rest     []byte
@@ -14,7 +14,7 @@ func (d *decoder) fail() {
 	d.rest, d.bad = nil, true
 }
 
-// take() returns the next n bytes without copying them.
+// take returns the next n bytes without copying them.
 func (d *decoder) take(n int) []byte {
 	if n < 0 || n > len(d.rest) {
 		d.fail()
@@ -49,7 +49,7 @@ func (d *decoder) uvarint() uint32 {
 	return uint32(v)
 }
 
-// compact() reads a compact length, which is sent as length + 1. If 0 was sent, it returns the constant null.
+// compact reads a compact length, which is sent as length + 1. If 0 was sent, it returns the constant null.
 func (d *decoder) compact() int {
 	v := d.uvarint()
 	if v > 1<<31 {
@@ -80,10 +80,10 @@ func (d *decoder) bytesLength() int {
 
 func (d *decoder) arrayLength() int { return d.bytesLength() }
 
-// string() reads a string that must not be null. The result aliases the frame.
+// string reads a string that must not be null. The result aliases the frame.
 func (d *decoder) string() []byte { return d.take(d.stringLength()) }
 
-// nullable() returns a value of the given length, or false if the length is null.
+// nullable returns a value of the given length, or false if the length is null.
 func (d *decoder) nullable(length int) ([]byte, bool) {
 	if length == null {
 		return nil, false
@@ -91,7 +91,7 @@ func (d *decoder) nullable(length int) ([]byte, bool) {
 	return d.take(length), true
 }
 
-// count() reads the length of an array, whose elements have at least elementBytes each. It fails if the rest of the frame is too
+// count reads the length of an array, whose elements have at least elementBytes each. It fails if the rest of the frame is too
 // short for so many elements.
 func (d *decoder) count(elementBytes int) int {
 	n := d.arrayLength()

@@ -50,7 +50,7 @@ func (c *conn) describeGroups(q *kmsg.DescribeGroupsRequest) kmsg.Response {
 	return a
 }
 
-// description() asks the coordinator to describe a group of the given type. It returns GroupIDNotFound if the group has another
+// description asks the coordinator to describe a group of the given type. It returns GroupIDNotFound if the group has another
 // type.
 func (c *conn) description(ctx context.Context, group string, kind wire.GroupType) (*wire.GroupDescription, error) {
 	if group == "" && kind != wire.ClassicGroup { // only a classic group may have an empty name

@@ -34,7 +34,7 @@ func (c *conn) describeLogDirs(q *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	return a
 }
 
-// describedLogs returns the partitions for which wanted() returns true, grouped by topic. It keeps the order of the partitions,
+// describedLogs returns the partitions for which wanted returns true, grouped by topic. It keeps the order of the partitions,
 // and the order in which the topics first appear.
 func describedLogs(partitions []wire.LogDirPartition, wanted func(*wire.LogDirPartition) bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic

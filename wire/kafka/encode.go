@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type encoder appends Kafka's primitive types to b. It encodes the answers to Produce and Fetch; kmsg encodes all
+// encoder appends Kafka's primitive types to b. It encodes the answers to Produce and Fetch; kmsg encodes all
 // others.
 type encoder struct {
 	b        []byte
@@ -42,7 +42,7 @@ func (e *encoder) string(s string) {
 	e.b = append(e.b, s...)
 }
 
-// nullable() writes a string, or null if it is empty.
+// nullable writes a string, or null if it is empty.
 func (e *encoder) nullable(s string) {
 	if s == "" {
 		e.stringLength(null)
@@ -67,7 +67,7 @@ func (e *encoder) leaderTag(tag int, leader wire.LeaderHint) {
 	e.noTags()
 }
 
-// endpoints() writes the tagged fields at the end of an answer: the addresses of the brokers that the answer names as leaders
+// endpoints writes the tagged fields at the end of an answer: the addresses of the brokers that the answer names as leaders
 // (KIP-951).
 func (e *encoder) endpoints(brokers []wire.Broker) {
 	if len(brokers) == 0 {
@@ -101,7 +101,7 @@ func uvarintBytes(v int) int {
 	return n
 }
 
-// leaders() returns the brokers with the given ids, each once. It omits brokers to which the client cannot connect.
+// leaders returns the brokers with the given ids, each once. It omits brokers to which the client cannot connect.
 func (c *conn) leaders(hinted []wire.BrokerID) []wire.Broker {
 	brokers, _ := wire.BrokersAt(c.caller.Listener, c.server.backend.View().Brokers())
 	return slices.DeleteFunc(brokers, func(b wire.Broker) bool { return b.Fenced || !slices.Contains(hinted, b.ID) })

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// code() returns Kafka's error code for err, and counts the error in a metric. An expired deadline becomes RequestTimedOut. An
+// code returns Kafka's error code for err, and counts the error in a metric. An expired deadline becomes RequestTimedOut. An
 // error without a code becomes UnknownServerError, and is logged because the client does not see the cause.
 func (s *Server) code(a *api, version int16, err error) wire.ErrorCode {
 	if err == nil {
@@ -46,7 +46,7 @@ func codeForVersion(key, version int16, code wire.ErrorCode) wire.ErrorCode {
 	return transactionCode(key, version, code)
 }
 
-// code() returns Kafka's error code for an error of the present request.
+// code returns Kafka's error code for an error of the present request.
 func (c *conn) code(err error) int16 {
 	return int16(c.server.code(c.request.api, c.request.version, err))
 }
@@ -60,7 +60,7 @@ func (c *conn) codeAndMessage(err error) (int16, *string) {
 	return code, nil
 }
 
-// The type refusal is a kind of refused input. The string is the label of this kind in the metric.
+// refusal is a kind of refused input. The string is the label of this kind in the metric.
 type refusal string
 
 // The broker answers input of the kinds from badAcks to tooWide with an error code. After input of all other kinds, it closes the
@@ -88,7 +88,7 @@ const (
 	tooWide          refusal = "too_wide"      // there was not enough memory for a request or answer with many partitions
 )
 
-// refuse() counts refused input, and logs it at a limited rate for each kind and host.
+// refuse counts refused input, and logs it at a limited rate for each kind and host.
 func (c *conn) refuse(kind refusal, err error) {
 	s := c.server
 	s.metrics.refused.WithLabelValues(string(kind)).Inc()

@@ -126,8 +126,8 @@ type fakeBackend struct {
 	view         *fakeView
 	logs         map[wire.TopicPartition]*fakeLog
 	broken       bool            // ListOffsets panics
-	hold         bool            // Produce requests stay incomplete until the test calls release()
-	held         []*wire.Produce // requests that release() will complete
+	hold         bool            // Produce requests stay incomplete until the test calls release
+	held         []*wire.Produce // requests that release will complete
 	fail         error           // error in the reply to each Produce request
 	hint         wire.LeaderHint // leader in the reply to a failed Produce request
 	async        bool            // Produce completes on another goroutine
@@ -228,7 +228,7 @@ func (b *fakeBackend) Produce(p *wire.Produce) {
 	}
 }
 
-// complete() appends the batch of p and replies. If fakeBackend.fail is set, it replies with this error, and appends
+// complete appends the batch of p and replies. If fakeBackend.fail is set, it replies with this error, and appends
 // nothing.
 func (b *fakeBackend) complete(p *wire.Produce) {
 	b.mu.Lock()
@@ -260,7 +260,7 @@ func (b *fakeBackend) append(p *wire.Produce) wire.ProduceReply {
 	return wire.ProduceReply{BaseOffset: base, Leader: wire.NoHint}
 }
 
-// readable() returns the end of the records that a consumer with that isolation level can read.
+// readable returns the end of the records that a consumer with that isolation level can read.
 func (l *fakeLog) readable(isolation wire.IsolationLevel) wire.Offset {
 	if l.open && isolation == wire.ReadCommitted {
 		return 0
@@ -268,7 +268,7 @@ func (l *fakeLog) readable(isolation wire.IsolationLevel) wire.Offset {
 	return l.end
 }
 
-// commit() ends the open transaction of a partition.
+// commit ends the open transaction of a partition.
 func (b *fakeBackend) commit(topic wire.TopicID, partition int32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -277,21 +277,21 @@ func (b *fakeBackend) commit(topic wire.TopicID, partition int32) {
 	l.parking.Passed(l.end)
 }
 
-// stored() returns the batches of a partition.
+// stored returns the batches of a partition.
 func (b *fakeBackend) stored(topic wire.TopicID, partition int32) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.logs[wire.TopicPartition{Topic: topic, Partition: partition}].bytes
 }
 
-// forget() empties the list of held Produce requests. The test must have completed them.
+// forget empties the list of held Produce requests. The test must have completed them.
 func (b *fakeBackend) forget() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.held = nil
 }
 
-// release() completes the held Produce requests with the given indexes, in this order.
+// release completes the held Produce requests with the given indexes, in this order.
 func (b *fakeBackend) release(order ...int) {
 	b.mu.Lock()
 	held := slices.Clone(b.held)

@@ -23,7 +23,7 @@ func (v *fakeView) Access() wire.Access           { return cmp.Or(v.access, v.se
 func (v *fakeView) Credentials() wire.Credentials { return v.security.Credentials() }
 func (v *fakeView) Quotas() wire.Quotas           { return cmp.Or(v.quotas, v.security.Quotas()) }
 
-// authorize() gives the broker an authorizer. All clients of the test are super users.
+// authorize gives the broker an authorizer. All clients of the test are super users.
 func (b *fakeBackend) authorize() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -37,7 +37,7 @@ func (b *fakeBackend) publish(img *metadata.Image) {
 	b.view = &fresh
 }
 
-// decide() carries out a command with the rules of a real controller, and returns the reply.
+// decide carries out a command with the rules of a real controller, and returns the reply.
 func (b *fakeBackend) decide(c metadata.Command) any {
 	b.mu.Lock()
 	defer b.mu.Unlock()

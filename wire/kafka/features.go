@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type feature is a part of the protocol with a level that clients can read (KIP-584).
+// feature is a part of the protocol with a level that clients can read (KIP-584).
 type feature struct {
 	name     string
 	min, max int16 // levels that the broker supports

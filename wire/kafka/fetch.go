@@ -72,7 +72,7 @@ type partResult struct {
 	outdated bool        // the partition must be read: it was not read yet, has news (see fetchSession), or its records were released
 }
 
-// quiet() reports whether the partition has nothing for the client: no new records, no error, no diverging log, and no
+// quiet reports whether the partition has nothing for the client: no new records, no error, no diverging log, and no
 // preferred read replica.
 func (r *partResult) quiet() bool {
 	f := &r.fetched
@@ -199,10 +199,10 @@ func (c *conn) collectNews(s *fetchSession, q *kmsg.FetchRequest) bool {
 	return true
 }
 
-// gather() reads the partitions. If the results are not enough for an answer, it releases their records and waits. After the
+// gather reads the partitions. If the results are not enough for an answer, it releases their records and waits. After the
 // wait, it reads the released records again, and also reads the partitions with news. It ends when the results are enough, when
 // the time limit of the request is over, or when the server stops. It also ends when the session is closed or gets its next
-// request. The results are in f.results. The session is locked, except while gather() waits.
+// request. The results are in f.results. The session is locked, except while gather waits.
 func (c *conn) gather(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 	f := &c.fetch
 	c.readDue(s, q, whole)
@@ -237,7 +237,7 @@ func (c *conn) gather(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 	}
 }
 
-// await() waits for news of a partition. It returns false if the time limit ends first, if the session has got its next
+// await waits for news of a partition. It returns false if the time limit ends first, if the session has got its next
 // request, or if the server stops.
 func (c *conn) await(w *wire.Waiter, replaced <-chan struct{}) bool {
 	c.quota.Wait()
@@ -252,7 +252,7 @@ func (c *conn) await(w *wire.Waiter, replaced <-chan struct{}) bool {
 	return false
 }
 
-// enough() reports whether the request can be answered before its time limit: a result is urgent, or there are MinBytes
+// enough reports whether the request can be answered before its time limit: a result is urgent, or there are MinBytes
 // of records. If MinBytes is above the maximum size of an answer, the maximum size is enough.
 func (f *fetchState) enough(q *kmsg.FetchRequest, most int) bool {
 	return f.urgent || f.records+f.omitted >= min(int(q.MinBytes), int(q.MaxBytes), most)
@@ -322,8 +322,8 @@ func (c *conn) noteReady(s *fetchSession) {
 	clear(f.ready)
 }
 
-// park() registers the session with each partition that has nothing for this answer, so that news of the partition wakes the
-// session. park() itself does not wait. It returns false if one of these partitions has news already.
+// park registers the session with each partition that has nothing for this answer, so that news of the partition wakes the
+// session. park itself does not wait. It returns false if one of these partitions has news already.
 func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) bool {
 	if s.closed {
 		return true
@@ -353,7 +353,7 @@ func (f *fetchState) releaseRecords() {
 	}
 }
 
-// reset() is called after the answer is sent. It releases the files with records, and also the memory of an unusually large
+// reset is called after the answer is sent. It releases the files with records, and also the memory of an unusually large
 // request.
 func (f *fetchState) reset() {
 	f.releaseRecords()
@@ -370,7 +370,7 @@ func (f *fetchState) reset() {
 	f.reserved.release()
 }
 
-// The type resolver finds the topics of partitions. It caches the latest topic, since the next partition usually belongs to the
+// resolver finds the topics of partitions. It caches the latest topic, since the next partition usually belongs to the
 // same topic.
 type resolver struct {
 	client  rights.Client
@@ -380,7 +380,7 @@ type resolver struct {
 	err     error
 }
 
-// resolve() sets the topic of a partition. If the client cannot fetch from the partition, resolve returns the error for the
+// resolve sets the topic of a partition. If the client cannot fetch from the partition, resolve returns the error for the
 // client.
 func (r *resolver) resolve(p *fetchPart) error {
 	key := p.key
@@ -421,7 +421,7 @@ func (c *conn) refuseWide() error {
 	return c.answerFetchError(wire.ThrottlingQuotaExceeded)
 }
 
-// pause() returns after the given time, or when the server stops. The pause does not count against the client's quota.
+// pause returns after the given time, or when the server stops. The pause does not count against the client's quota.
 func (c *conn) pause(d time.Duration) {
 	c.quota.Wait()
 	defer c.quota.Work()

@@ -158,7 +158,7 @@ func (a *fetchAnswer) topic(key *partKey, version int16) {
 	a.string(key.name)
 }
 
-// partition() appends all fields of a partition that precede its records.
+// partition appends all fields of a partition that precede its records.
 func (a *fetchAnswer) partition(q *kmsg.FetchRequest, number int32, code wire.ErrorCode, fetched *wire.Fetched) {
 	a.int32(number)
 	a.int16(int16(code))
@@ -187,7 +187,7 @@ func (a *fetchAnswer) partition(q *kmsg.FetchRequest, number int32, code wire.Er
 	a.arrayLength(fetched.Records.Length)
 }
 
-// records() adds the records of a partition to the answer. Usually it copies them, so that one write sends the whole answer. If
+// records adds the records of a partition to the answer. Usually it copies them, so that one write sends the whole answer. If
 // they exceed fetchAnswer.room, or if sendfile is cheaper, it adds them to inFiles instead.
 func (a *fetchAnswer) records(c *conn, r *wire.Records) error {
 	n := r.Length

@@ -88,7 +88,7 @@ type fetchSession struct {
 	list []fetchPart // partitions of the first request, in one allocation
 }
 
-// fill() sets the partitions from a request that names all of them.
+// fill sets the partitions from a request that names all of them.
 func (s *fetchSession) fill(q *kmsg.FetchRequest) {
 	n := 0
 	for i := range q.Topics {
@@ -118,14 +118,14 @@ func keyOf(t *kmsg.FetchRequestTopic, partition int32, version int16) partKey {
 	return partKey{name: t.Topic, partition: partition}
 }
 
-// ask() stores the parameters of a request for the partition.
+// ask stores the parameters of a request for the partition.
 func (p *fetchPart) ask(q *kmsg.FetchRequestTopicPartition) {
 	p.offset = wire.Offset(q.FetchOffset)
 	p.epoch, p.lastEpoch = wire.LeaderEpoch(q.CurrentLeaderEpoch), wire.LeaderEpoch(q.LastFetchedEpoch)
 	p.maxBytes = q.PartitionMaxBytes
 }
 
-// start() prepares the session for its second request. The first request has called fill() and settle(). If the first request
+// start prepares the session for its second request. The first request has called fill and settle. If the first request
 // named a partition twice, the session keeps only the last entry.
 func (s *fetchSession) start(byID bool, now time.Time) {
 	s.byID, s.epoch, s.swept, s.bytes = byID, nextSessionEpoch(sessionInitial), now, 0
@@ -144,7 +144,7 @@ func (s *fetchSession) start(byID bool, now time.Time) {
 	}
 }
 
-// check() returns an error code unless q is the next request of the session.
+// check returns an error code unless q is the next request of the session.
 func (s *fetchSession) check(q *kmsg.FetchRequest) wire.ErrorCode {
 	switch {
 	case s.closed:
@@ -165,7 +165,7 @@ func nextSessionEpoch(epoch int32) int32 {
 	return epoch + 1
 }
 
-// growth() returns the maximum number of bytes that a request can add to the session.
+// growth returns the maximum number of bytes that a request can add to the session.
 func (s *fetchSession) growth(q *kmsg.FetchRequest) (bytes int64) {
 	for i := range q.Topics {
 		t := &q.Topics[i]
@@ -178,7 +178,7 @@ func (s *fetchSession) growth(q *kmsg.FetchRequest) (bytes int64) {
 	return bytes
 }
 
-// begin() applies the changes of a request for which check() has returned no error.
+// begin applies the changes of a request for which check has returned no error.
 func (s *fetchSession) begin(q *kmsg.FetchRequest, now time.Time) {
 	if s.busy { // an earlier request is in progress, on a connection that the client has abandoned
 		for _, p := range s.parts {
@@ -212,7 +212,7 @@ func (s *fetchSession) begin(q *kmsg.FetchRequest, now time.Time) {
 	}
 }
 
-// forget() removes the partitions that the request lists as forgotten.
+// forget removes the partitions that the request lists as forgotten.
 func (s *fetchSession) forget(q *kmsg.FetchRequest) {
 	forgotten := false
 	for i := range q.ForgottenTopics {
@@ -260,7 +260,7 @@ func (p *fetchPart) storeOffsets(f *wire.Fetched) {
 	}
 }
 
-// settle() decides which partitions are due at the next request, and in which order.
+// settle decides which partitions are due at the next request, and in which order.
 func (s *fetchSession) settle(results []partResult) {
 	var last []*fetchPart
 	due := s.due[:0]
@@ -284,8 +284,8 @@ func (s *fetchSession) settle(results []partResult) {
 	s.due = append(due, last...)
 }
 
-// reset() is called after a request without a fetch session, so that the next request can reuse the memory of s. The
-// partitions then no longer wake the connection. reset() also discards the wake-ups that no request has handled. It collects
+// reset is called after a request without a fetch session, so that the next request can reuse the memory of s. The
+// partitions then no longer wake the connection. reset also discards the wake-ups that no request has handled. It collects
 // them in the parameter "buffer", and returns this slice for the next call.
 func (s *fetchSession) reset(buffer []*wire.Spot) []*wire.Spot {
 	for i := range s.list {
@@ -299,7 +299,7 @@ func (s *fetchSession) reset(buffer []*wire.Spot) []*wire.Spot {
 	return buffer
 }
 
-// close() closes the session, which then no longer waits for its partitions. If a request of the session waits for records, the
+// close closes the session, which then no longer waits for its partitions. If a request of the session waits for records, the
 // broker answers this request now.
 func (s *fetchSession) close() {
 	s.mu.Lock()

@@ -50,10 +50,10 @@ func newFetchSessions(cfg Config, metrics sessionMetrics) *fetchSessions {
 // in fetchSession.due, and two entries in fetchSession.parts, since half of the map may be empty.
 const partBytes = int64(unsafe.Sizeof(fetchPart{}) + 2*(unsafe.Sizeof(partKey{})+8) + 8)
 
-// bytes() estimates the memory that the partition adds to a session.
+// bytes estimates the memory that the partition adds to a session.
 func (k *partKey) bytes() int64 { return partBytes + int64(len(k.name)) }
 
-// next() finds and locks the session of a request. It returns an error code if there is no such session, or if q is not the next request
+// next finds and locks the session of a request. It returns an error code if there is no such session, or if q is not the next request
 // of the session.
 func (c *fetchSessions) next(q *kmsg.FetchRequest, now time.Time) (*fetchSession, wire.ErrorCode) {
 	c.mu.Lock()
@@ -83,7 +83,7 @@ func (c *fetchSessions) next(q *kmsg.FetchRequest, now time.Time) (*fetchSession
 	return nil, code
 }
 
-// grow() reserves memory for a session. It returns false if there is not enough.
+// grow reserves memory for a session. It returns false if there is not enough.
 func (c *fetchSessions) grow(id int32, bytes int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -96,7 +96,7 @@ func (c *fetchSessions) grow(id int32, bytes int64) bool {
 	return true
 }
 
-// touch() updates the size and the latest use of a session. If the session has no partitions left, touch removes it. The caller has
+// touch updates the size and the latest use of a session. If the session has no partitions left, touch removes it. The caller has
 // locked the session.
 func (c *fetchSessions) touch(s *fetchSession, now time.Time) {
 	c.mu.Lock()
@@ -120,7 +120,7 @@ func (c *fetchSessions) resize(kept *keptSession, parts int, bytes int64) {
 	c.metrics.partitions.Set(float64(c.parts))
 }
 
-// open() opens a session with the partitions of a request. It returns the id, or noSession if there is no room.
+// open opens a session with the partitions of a request. It returns the id, or noSession if there is no room.
 func (c *fetchSessions) open(s *fetchSession, byID bool, now time.Time) int32 {
 	if c.slots == 0 || int64(len(s.list))*partBytes > c.room {
 		return noSession
@@ -192,7 +192,7 @@ func (c *fetchSessions) unusedID() int32 {
 	}
 }
 
-// close() closes the session with that id, if there is one.
+// close closes the session with that id, if there is one.
 func (c *fetchSessions) close(id int32) {
 	c.mu.Lock()
 	kept := c.known[id]

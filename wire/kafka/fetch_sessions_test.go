@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// kept() opens a session with n partitions. It returns false if there is no room.
+// kept opens a session with n partitions. It returns false if there is no room.
 func (c *fetchSessions) kept(t *testing.T, n int, now time.Time) (*fetchSession, bool) {
 	t.Helper()
 	s := &fetchSession{waiter: wire.NewWaiter()}

@@ -86,7 +86,7 @@ func goldenFetch(version int16, isolation wire.IsolationLevel, records []byte) (
 	return q, parts, a
 }
 
-// The type sink is a connection that stores the bytes written to it.
+// sink is a connection that stores the bytes written to it.
 type sink struct {
 	net.Conn
 	bytes.Buffer

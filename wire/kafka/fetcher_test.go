@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type fetcher is a client that fetches from one topic. Its first request opens a fetch session, unless the field
+// fetcher is a client that fetches from one topic. Its first request opens a fetch session, unless the field
 // epoch is sessionFinal.
 type fetcher struct {
 	*rawClient
@@ -27,7 +27,7 @@ func newFetcher(h *harness, t *testing.T, version int16, topic wire.Topic) *fetc
 	return &fetcher{rawClient: h.dial(t), version: version, topic: topic}
 }
 
-// fetching() starts a server with one topic, and returns a client that can fetch from this topic.
+// fetching starts a server with one topic, and returns a client that can fetch from this topic.
 func fetching(t *testing.T, version int16, partitions int32) (*harness, *fetcher) {
 	t.Helper()
 	backend := newFakeBackend()
@@ -36,13 +36,13 @@ func fetching(t *testing.T, version int16, partitions int32) (*harness, *fetcher
 	return h, newFetcher(h, t, version, topic)
 }
 
-// The type at is a partition and a fetch offset.
+// at is a partition and a fetch offset.
 type at struct {
 	partition int32
 	offset    int64
 }
 
-// all() returns every partition of the topic with offset 0.
+// all returns every partition of the topic with offset 0.
 func (f *fetcher) all() []at {
 	var all []at
 	for p := range f.topic.Partitions {
@@ -74,7 +74,7 @@ func (f *fetcher) request(want []at, forget ...int32) *kmsg.FetchRequest {
 	return q
 }
 
-// fetch() sends the next request of the session, and updates f.id and f.epoch from the answer.
+// fetch sends the next request of the session, and updates f.id and f.epoch from the answer.
 func (f *fetcher) fetch(want []at, forget ...int32) *kmsg.FetchResponse {
 	f.t.Helper()
 	a := f.ask(f.request(want, forget...)).(*kmsg.FetchResponse)
@@ -88,7 +88,7 @@ func (f *fetcher) answered(a *kmsg.FetchResponse) {
 	}
 }
 
-// expect() fetches, and fails the test unless the answer has exactly the given partitions: "1" is partition 1 without records,
+// expect fetches, and fails the test unless the answer has exactly the given partitions: "1" is partition 1 without records,
 // "1+" is the same partition with records, and "1 OFFSET_OUT_OF_RANGE" has an error.
 func (f *fetcher) expect(want []at, answered ...string) {
 	f.t.Helper()

@@ -22,14 +22,14 @@ const (
 
 var errFrameSize = errors.New("frame size is out of range")
 
-// The type frame is one request. The memory of its bytes belongs to frame.buffer. Code that needs the bytes after the
+// frame is one request. The memory of its bytes belongs to frame.buffer. Code that needs the bytes after the
 // request was served must retain the buffer, and pass it to frames.keep().
 type frame struct {
 	bytes  []byte
 	buffer *wire.Buffer
 }
 
-// The type frames splits the stream of a connection into frames. It reads into a chunk, which is a buffer from a pool. A frame
+// frames splits the stream of a connection into frames. It reads into a chunk, which is a buffer from a pool. A frame
 // that fits in the chunk stays there, and is not copied. A larger frame gets its own buffer, into which the rest of the frame
 // is read directly. An idle connection holds no chunk.
 type frames struct {
@@ -56,7 +56,7 @@ type frames struct {
 
 	// The idle check reads these fields.
 	arrived  atomic.Int64 // bytes read from the connection
-	returned atomic.Int64 // number of frames that next() has returned
+	returned atomic.Int64 // number of frames that next has returned
 	partial  atomic.Bool  // a part of the next frame has arrived
 }
 
@@ -69,8 +69,8 @@ func newFrames(conn net.Conn, maxFrame int, memory *wire.Memory, held *atomic.Bo
 	return f
 }
 
-// next() returns the next frame, whose buffer the caller must release. The frame's bytes are valid until the next
-// call. To use them longer, the caller retains the buffer once more and passes it to keep(). The error is io.EOF if the
+// next returns the next frame, whose buffer the caller must release. The frame's bytes are valid until the next
+// call. To use them longer, the caller retains the buffer once more and passes it to keep. The error is io.EOF if the
 // client has closed the connection between two frames.
 func (f *frames) next() (frame, error) {
 	f.reuse()
@@ -93,7 +93,7 @@ func (f *frames) next() (frame, error) {
 	return frame{bytes: f.chunk.Bytes[at:f.start:f.start], buffer: f.chunk.Retain()}, nil
 }
 
-// peek() waits for the first byte of the next frame. The time limit for this frame starts only with the call of next().
+// peek waits for the first byte of the next frame. The time limit for this frame starts only with the call of next.
 func (f *frames) peek() error {
 	err := f.fill(1)
 	f.partial.Store(false)
@@ -105,7 +105,7 @@ func (f *frames) frameReturned() {
 	f.partial.Store(false)
 }
 
-// reuse() empties the chunk once next() has returned all frames in it. If a request may still use the chunk, reuse() releases
+// reuse empties the chunk once next has returned all frames in it. If a request may still use the chunk, reuse releases
 // the chunk instead, and the next read takes a new chunk.
 func (f *frames) reuse() {
 	if f.chunk == nil || f.start < f.end {
@@ -125,7 +125,7 @@ func (f *frames) releaseEmpty() {
 	}
 }
 
-// keep() makes sure that later reads do not overwrite the latest frame, whose bytes are in buffer. If the frame has its own
+// keep makes sure that later reads do not overwrite the latest frame, whose bytes are in buffer. If the frame has its own
 // buffer, there is nothing to do, since reads overwrite only the chunk.
 func (f *frames) keep(buffer *wire.Buffer) {
 	if buffer == f.chunk {
@@ -138,7 +138,7 @@ func (f *frames) release() {
 	f.chunk, f.start, f.end, f.shared = nil, 0, 0, false
 }
 
-// fill() reads until the chunk has n bytes for the next frame; n is at most chunkBytes.
+// fill reads until the chunk has n bytes for the next frame; n is at most chunkBytes.
 func (f *frames) fill(n int) error {
 	if f.end-f.start >= n {
 		return nil
@@ -207,7 +207,7 @@ func (f *frames) readLarge(size int) (frame, error) {
 	return frame{bytes: b.Bytes, buffer: b}, nil
 }
 
-// read() reads available bytes into p, or into the chunk if p is nil.
+// read reads available bytes into p, or into the chunk if p is nil.
 func (f *frames) read(p []byte) (int, error) {
 	if f.raw == nil {
 		n, err := f.readStream(p)
@@ -244,14 +244,14 @@ func (f *frames) readStream(p []byte) (int, error) {
 	return n, err
 }
 
-// close() releases the chunk.
+// close releases the chunk.
 func (f *frames) close() {
 	if f.chunk != nil {
 		f.release()
 	}
 }
 
-// unexpected() turns io.EOF into io.ErrUnexpectedEOF.
+// unexpected turns io.EOF into io.ErrUnexpectedEOF.
 func unexpected(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// franz() returns a franz-go client of the server.
+// franz returns a franz-go client of the server.
 func franz(t *testing.T, h *harness, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	client, err := kgo.NewClient(append([]kgo.Opt{

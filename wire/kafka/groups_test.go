@@ -10,8 +10,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// coordinated() starts a server. Its backend calls answer() in place of the group coordinators. If answer is nil, the
-// backend calls sensibleReply().
+// coordinated starts a server. Its backend calls answer in place of the group coordinators. If answer is nil, the
+// backend calls sensibleReply.
 func coordinated(t *testing.T, answer func(ctx context.Context, q wire.GroupRequest) (wire.GroupReply, error)) (*harness, *rawClient, wire.Topic) {
 	t.Helper()
 	backend, topic := fakeBroker()
@@ -20,7 +20,7 @@ func coordinated(t *testing.T, answer func(ctx context.Context, q wire.GroupRequ
 	return h, h.dial(t), topic
 }
 
-// refusing() returns a coordinator that fails every request with err.
+// refusing returns a coordinator that fails every request with err.
 func refusing(err error) func(context.Context, wire.GroupRequest) (wire.GroupReply, error) {
 	return func(context.Context, wire.GroupRequest) (wire.GroupReply, error) { return nil, err }
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type parking is a coordinator whose JoinGroup waits until its context ends, or until the test sends a value to
+// parking is a coordinator whose JoinGroup waits until its context ends, or until the test sends a value to
 // parking.proceed.
 type parking struct {
 	parked  chan struct{}

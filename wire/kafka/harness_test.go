@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type harness is a server with a fake backend and a real socket.
+// harness is a server with a fake backend and a real socket.
 type harness struct {
 	*Server
 	backend *fakeBackend
@@ -37,7 +37,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// start() runs a server until the end of the test, and then checks that it has released all files and memory.
+// start runs a server until the end of the test, and then checks that it has released all files and memory.
 func start(t testing.TB, backend *fakeBackend, tune ...func(*Config)) *harness {
 	t.Helper()
 	cfg := DefaultConfig()

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// prefixed() returns a frame with the given length field, which may be wrong.
+// prefixed returns a frame with the given length field, which may be wrong.
 func prefixed(length int32, body ...byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(length)), body...)
 }
@@ -167,7 +167,7 @@ func (s *Server) serveStream(out *sink, stream []byte) {
 	s.ServeConn(&replay{sink: out, stream: stream}, plainClient, nil)
 }
 
-// The type replay is a connection over which a client sends the bytes of replay.stream. Once at most 40 bytes are left,
+// replay is a connection over which a client sends the bytes of replay.stream. Once at most 40 bytes are left,
 // each Read returns at most 3 of them, so that the server also gets frames in small pieces.
 type replay struct {
 	*sink
@@ -186,7 +186,7 @@ func (r *replay) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// The type tame is a backend for fuzz tests. It creates no topics, since a request with random bytes may ask for billions of
+// tame is a backend for fuzz tests. It creates no topics, since a request with random bytes may ask for billions of
 // partitions.
 type tame struct{ *fakeBackend }
 

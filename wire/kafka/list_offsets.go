@@ -81,7 +81,7 @@ func (c *conn) listOffsets(q *kmsg.ListOffsetsRequest) kmsg.Response {
 	return a
 }
 
-// searches() reports whether a lookup of this timestamp makes the broker search the records inside a batch.
+// searches reports whether a lookup of this timestamp makes the broker search the records inside a batch.
 func searches(timestamp int64) bool { return timestamp >= 0 || timestamp == wire.MaxTimestamp }
 
 func (c *conn) listOffset(topic *namedTopic, asked *kmsg.ListOffsetsRequestTopicPartition, q *kmsg.ListOffsetsRequest) wire.ListedOffset {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type reservation is the memory that one connection has reserved for very large requests and answers. All reservations
+// reservation is the memory that one connection has reserved for very large requests and answers. All reservations
 // together are limited by the budget wire.Memory.Wide. A fetch may name 250,000 partitions, and each takes several hundred
 // bytes while the fetch waits. The answer to an OffsetFetch may have 250,000 offsets, too. If there is no memory left, the
 // client gets an error and retries. The request does not wait for memory: it already holds some, which other clients may
@@ -25,7 +25,7 @@ type reservation struct {
 // unreservedBytes is the number of bytes that every connection may use without a reservation.
 const unreservedBytes = 128 << 10
 
-// grow() makes the reservation large enough for a connection that uses n bytes in total. The first unreservedBytes of them need
+// grow makes the reservation large enough for a connection that uses n bytes in total. The first unreservedBytes of them need
 // no reservation. It returns false if there is no memory left.
 func (r *reservation) grow(n int64) bool {
 	more := n - unreservedBytes - r.taken
@@ -39,7 +39,7 @@ func (r *reservation) grow(n int64) bool {
 	return true
 }
 
-// add() reserves n bytes in addition to earlier calls of add. If there is no memory left, it changes nothing and returns
+// add reserves n bytes in addition to earlier calls of add. If there is no memory left, it changes nothing and returns
 // false.
 func (r *reservation) add(n int64) bool {
 	if !r.grow(r.wanted + n) {
@@ -49,7 +49,7 @@ func (r *reservation) add(n int64) bool {
 	return true
 }
 
-// shrink() sets reservation.wanted back to an earlier value. So it undoes all later calls of add, and releases their bytes.
+// shrink sets reservation.wanted back to an earlier value. So it undoes all later calls of add, and releases their bytes.
 func (r *reservation) shrink(wanted int64) {
 	r.wanted = wanted
 	if spare := r.taken - max(wanted-unreservedBytes, 0); spare > 0 {

@@ -7,7 +7,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// counted() returns how often input was refused for the given reason, according to the metric.
+// counted returns how often input was refused for the given reason, according to the metric.
 func counted(t testing.TB, m *Metrics, kind refusal) float64 {
 	t.Helper()
 	var out dto.Metric

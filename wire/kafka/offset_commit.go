@@ -80,7 +80,7 @@ type offsetsToCommit struct {
 	unknown bool // the broker knows no topic with this id
 }
 
-// topic() sets the present topic. add() then adds the partitions of this topic.
+// topic sets the present topic. add then adds the partitions of this topic.
 func (m *offsetsToCommit) topic(name string, id wire.TopicID) {
 	m.name, m.id, m.unknown = name, id, false
 	if m.byID {
@@ -121,7 +121,7 @@ func (c *conn) commitOffsets(m *offsetsToCommit) []error {
 	return errs
 }
 
-// outcome() returns errs[i], which is the result of one partition. If errs has too few results, outcome returns
+// outcome returns errs[i], which is the result of one partition. If errs has too few results, outcome returns
 // errShortAnswer.
 func outcome(errs []error, i int) error {
 	if i >= len(errs) {

@@ -21,7 +21,7 @@ func TestEveryAPINamesItsPermissions(t *testing.T) {
 	}
 }
 
-// permit() changes the ACLs of the cluster.
+// permit changes the ACLs of the cluster.
 func (b *fakeBackend) permit(p wire.Access) {
 	b.change(func() {
 		next := *b.view
@@ -30,7 +30,7 @@ func (b *fakeBackend) permit(p wire.Access) {
 	})
 }
 
-// state() describes everything that requests can change, and counts the requests to coordinators and the fetches.
+// state describes everything that requests can change, and counts the requests to coordinators and the fetches.
 func (b *fakeBackend) state() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -76,7 +76,7 @@ func TestEveryAPINeedsExactlyItsPermissions(t *testing.T) {
 				if want := rightstest.Refusal(missing.On); !slices.Contains(codes, want) {
 					t.Errorf("%s version %d without %s returned the refusals %v, want %v", name, version, missing, codes, want)
 				}
-				// For these APIs, the broker asks the coordinator before it checks all topics. So the result of state() changes: it counts this request.
+				// For these APIs, the broker asks the coordinator before it checks all topics. So the result of state changes: it counts this request.
 				if after := backend.state(); after != before && !slices.Contains([]string{"OffsetFetch", "ConsumerGroupDescribe", "ShareGroupDescribe", "StreamsGroupDescribe"}, a.name) {
 					t.Errorf("%s version %d without %s changed the broker from %s to %s, want no change", name, version, missing, before, after)
 				}

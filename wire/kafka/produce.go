@@ -17,7 +17,7 @@ const (
 )
 
 // produceShape lists no fields, unlike other shapes. The broker checks other requests against their shape, and then decodes
-// them. For Produce, produceRequest.parse() does both in one step, which is faster. readHeader() uses produceShape to find
+// them. For Produce, produceRequest.parse() does both in one step, which is faster. readHeader uses produceShape to find
 // out whether the header has tagged fields.
 var produceShape = shape{flexible: produceFlexible}
 
@@ -45,7 +45,7 @@ type produceRequest struct {
 	bytes       int64
 	pause       int32        // milliseconds for which the connection pauses after this request, because the client has exceeded a quota
 	claim       wire.Claim   // memory of the frame, if it is large
-	left        atomic.Int32 // number of partitions that the Backend has not completed, plus one while submit() runs
+	left        atomic.Int32 // number of partitions that the Backend has not completed, plus one while submit runs
 	ready       bool         // all partitions are completed; guarded by produceQueue.mu
 }
 
@@ -57,7 +57,7 @@ type producedTopic struct {
 
 type producedPartition struct {
 	number     int32
-	records    []byte                // nil after a refusal, and after submit() has passed the records to the Backend
+	records    []byte                // nil after a refusal, and after submit has passed the records to the Backend
 	rewritten  bool                  // the field "records" is a copy outside the request's buffer
 	appendTime int64                 // milliseconds since 1970 if the topic uses LogAppendTime, else -1
 	inTxn      bool                  // the batch belongs to a transaction
@@ -72,7 +72,7 @@ type recordError struct {
 	message string
 }
 
-// reset() clears p for the next request. It keeps the memory of p, unless this memory is unusually large.
+// reset clears p for the next request. It keeps the memory of p, unless this memory is unusually large.
 func (p *produceRequest) reset() {
 	if cap(p.parts) > partsKept {
 		p.topics, p.parts = nil, nil
@@ -117,7 +117,7 @@ func (c *conn) serveProduce() error {
 	return nil
 }
 
-// parse() decodes the body. The records of p are slices of the body.
+// parse decodes the body. The records of p are slices of the body.
 func (p *produceRequest) parse(body []byte, known *names) bool {
 	d := decoder{rest: body, flexible: p.version >= produceFlexible}
 	if p.version >= produceTransactions {
@@ -154,7 +154,7 @@ func (p *produceRequest) parse(body []byte, known *names) bool {
 	return !d.bad && len(p.topics) <= maxElements
 }
 
-// submit() passes the valid partitions to the Backend. If all of them are completed before submit ends, submit writes the answer.
+// submit passes the valid partitions to the Backend. If all of them are completed before submit ends, submit writes the answer.
 // Otherwise the goroutine that completes the last partition wakes the writer goroutine.
 func (c *conn) submit(p *produceRequest, accepted int, buffer *wire.Buffer) {
 	p.left.Store(int32(accepted) + 1)

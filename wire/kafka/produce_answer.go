@@ -50,7 +50,7 @@ func (c *conn) encodeProduced(b []byte, p *produceRequest) []byte {
 	return e.b
 }
 
-// encode() appends one partition. It returns the leader that the answer names, or NoBroker.
+// encode appends one partition. It returns the leader that the answer names, or NoBroker.
 func (part *producedPartition) encode(e *encoder, version int16, code wire.ErrorCode) wire.BrokerID {
 	reply := &part.reply
 	base, logStart, appendTime := reply.BaseOffset, reply.LogStartOffset, part.appendTime

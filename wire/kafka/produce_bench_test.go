@@ -30,14 +30,14 @@ func (*nullBackend) done(p *wire.Produce) {
 	p.Done.ProduceDone(p.Slot, wire.ProduceReply{Leader: wire.NoHint})
 }
 
-// actor() completes messages until the channel is closed.
+// actor completes messages until the channel is closed.
 func (b *nullBackend) actor() {
 	for p := range b.later {
 		b.done(p)
 	}
 }
 
-// loop() sends one frame repeatedly. The parameter "window" limits the requests in flight, and answerBytes is the size of each
+// loop sends one frame repeatedly. The parameter "window" limits the requests in flight, and answerBytes is the size of each
 // answer.
 func loop(b *testing.B, client net.Conn, frame []byte, answerBytes, window int) {
 	b.Helper()
@@ -123,7 +123,7 @@ func TestProduceRequestAllocatesAtMostThreeTimes(t *testing.T) {
 	}
 }
 
-// The type discard is a connection that drops all writes.
+// discard is a connection that drops all writes.
 type discard struct{ net.Conn }
 
 func (discard) Write(b []byte) (int, error) { return len(b), nil }

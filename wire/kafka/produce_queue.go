@@ -33,7 +33,7 @@ type produceQueue struct {
 	wake chan struct{} // wakes the writer goroutine
 }
 
-// next() returns an unused request.
+// next returns an unused request.
 func (q *produceQueue) next(c *conn) *produceRequest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -45,7 +45,7 @@ func (q *produceQueue) next(c *conn) *produceRequest {
 	return &produceRequest{conn: c}
 }
 
-// add() appends p to the queue.
+// add appends p to the queue.
 func (q *produceQueue) add(p *produceRequest) {
 	q.mu.Lock()
 	q.requests = append(q.requests, p)
@@ -88,7 +88,7 @@ func (q *produceQueue) beingWritten() bool {
 	return q.writing
 }
 
-// close() wakes the reader and drops the answers that are not written yet.
+// close wakes the reader and drops the answers that are not written yet.
 func (q *produceQueue) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -96,7 +96,7 @@ func (q *produceQueue) close() {
 	q.mu.Unlock()
 }
 
-// finished() marks a request as completed. If it returns true, the caller must call flush, or wake the writer
+// finished marks a request as completed. If it returns true, the caller must call flush, or wake the writer
 // goroutine, which calls flush.
 func (q *produceQueue) finished(p *produceRequest) bool {
 	q.mu.Lock()
@@ -105,7 +105,7 @@ func (q *produceQueue) finished(p *produceRequest) bool {
 	return q.requests[0] == p && !q.writing
 }
 
-// flush() sends the answers to all completed requests at the head of the queue. encode() appends an answer to b, and write()
+// flush sends the answers to all completed requests at the head of the queue. encode appends an answer to b, and write
 // sends b, which can have several answers.
 func (q *produceQueue) flush(encode func(b []byte, p *produceRequest) []byte, write func(b []byte) error) {
 	var done [16]*produceRequest
@@ -148,7 +148,7 @@ func (q *produceQueue) write(done []*produceRequest, encode func([]byte, *produc
 	return len(b) > 0 && write(b) != nil
 }
 
-// retire() removes the first n requests from the queue.
+// retire removes the first n requests from the queue.
 func (q *produceQueue) retire(n int) {
 	for _, p := range q.requests[:n] {
 		q.held -= p.bytes

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type metered is a server in virtual time. The client id "test", which all requests of these tests have, has one limit.
+// metered is a server in virtual time. The client id "test", which all requests of these tests have, has one limit.
 type metered struct {
 	*Server
 	backend *fakeBackend
@@ -39,7 +39,7 @@ func withQuota(t *testing.T, key wire.QuotaKey, limit float64, f func(t *testing
 	})
 }
 
-// connect() returns a client that has sent its first request. Only later requests may be larger than 64 KiB.
+// connect returns a client that has sent its first request. Only later requests may be larger than 64 KiB.
 func (m *metered) connect(t *testing.T) *rawClient {
 	near, far := net.Pipe()
 	m.clients = append(m.clients, near)
@@ -49,7 +49,7 @@ func (m *metered) connect(t *testing.T) *rawClient {
 	return client
 }
 
-// took() returns how long f takes.
+// took returns how long f takes.
 func took(f func()) time.Duration {
 	began := time.Now()
 	f()

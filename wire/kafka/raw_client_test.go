@@ -24,7 +24,7 @@ type rawClient struct {
 	correlation int32
 }
 
-// dial() connects to the server. The connection has a deadline of ten seconds, so that a missing answer fails the test.
+// dial connects to the server. The connection has a deadline of ten seconds, so that a missing answer fails the test.
 func (h *harness) dial(t testing.TB) *rawClient {
 	t.Helper()
 	n, err := net.Dial("tcp", h.addr)
@@ -54,7 +54,7 @@ func (r *rawClient) write(b []byte) {
 	}
 }
 
-// read() returns the correlation id of the next answer, and the bytes after it.
+// read returns the correlation id of the next answer, and the bytes after it.
 func (r *rawClient) read() (int32, []byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(r.net, head[:]); err != nil {
@@ -65,7 +65,7 @@ func (r *rawClient) read() (int32, []byte, error) {
 	return int32(binary.BigEndian.Uint32(head[4:])), body, err
 }
 
-// receive() decodes the answer to q and checks that kmsg encodes it to the same bytes.
+// receive decodes the answer to q and checks that kmsg encodes it to the same bytes.
 func (r *rawClient) receive(q kmsg.Request, correlation int32) kmsg.Response {
 	r.t.Helper()
 	got, body, err := r.read()
@@ -99,7 +99,7 @@ func decodeAnswer(q kmsg.Request, body []byte) (kmsg.Response, error) {
 	return a, nil
 }
 
-// ask() sends q and returns its answer.
+// ask sends q and returns its answer.
 func (r *rawClient) ask(q kmsg.Request) kmsg.Response {
 	r.t.Helper()
 	r.send(q)
@@ -159,7 +159,7 @@ func fetchOf(version int16, topic wire.Topic, offset int64, n int) *kmsg.FetchRe
 	return q
 }
 
-// produced() returns the first partition of an answer to Produce.
+// produced returns the first partition of an answer to Produce.
 func produced(t testing.TB, a kmsg.Response) kmsg.ProduceResponseTopicPartition {
 	t.Helper()
 	r := a.(*kmsg.ProduceResponse)
@@ -175,7 +175,7 @@ func cancelled(t *testing.T) (context.Context, context.CancelFunc) {
 	return ctx, cancel
 }
 
-// now() returns a fixed time, for tests that do not depend on the clock.
+// now returns a fixed time, for tests that do not depend on the clock.
 func now() time.Time { return time.Unix(1_700_000_000, 0) }
 
 var noDeadline time.Time

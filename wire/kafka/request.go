@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type request is a frame with its parsed header.
+// request is a frame with its parsed header.
 type request struct {
 	api         *api
 	version     int16
@@ -49,7 +49,7 @@ func (c *conn) readHeader() error {
 // errMalformed is the error of a request whose bytes do not match the layout of its version.
 var errMalformed = errors.New("request is malformed")
 
-// begin() starts the answer to the present request: it appends the header of this answer to b.
+// begin starts the answer to the present request: it appends the header of this answer to b.
 func (c *conn) begin(b []byte) []byte {
 	r := &c.request
 	// A client reads the answer to ApiVersions before it knows the versions of the broker. So the header of that answer never has
@@ -80,7 +80,7 @@ func kmsgAPI[Q any, P interface {
 	}
 }
 
-// decode() decodes the present request into q. Fields of q may alias the frame.
+// decode decodes the present request into q. Fields of q may alias the frame.
 func (c *conn) decode(q kmsg.Request) error {
 	if _, err := c.measure(); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (c *conn) decode(q kmsg.Request) error {
 	return c.read(q)
 }
 
-// measure() checks the layout of the present request's body. It returns the total number of array elements and tagged
+// measure checks the layout of the present request's body. It returns the total number of array elements and tagged
 // fields.
 func (c *conn) measure() (elements int, err error) {
 	r := &c.request
@@ -99,7 +99,7 @@ func (c *conn) measure() (elements int, err error) {
 	return elements, nil
 }
 
-// read() decodes the present request into q. The caller must first check the request with measure().
+// read decodes the present request into q. The caller must first check the request with measure.
 func (c *conn) read(q kmsg.Request) error {
 	r := &c.request
 	q.SetVersion(r.version)
@@ -109,7 +109,7 @@ func (c *conn) read(q kmsg.Request) error {
 	return nil
 }
 
-// answer() encodes the answer to the present request, and sends it to the client.
+// answer encodes the answer to the present request, and sends it to the client.
 func (c *conn) answer(a kmsg.Response) error {
 	a.SetVersion(c.request.version)
 	c.quota.CountWork()

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// narrow() configures little memory for large requests.
+// narrow configures little memory for large requests.
 func narrow(cfg *Config) { cfg.Memory = wire.NewMemory(4 << 20) }
 
 // withWideFetchers runs a test in virtual time, with a topic of 3000 partitions and a server with little memory.
@@ -45,7 +45,7 @@ func withWideFetchers(t *testing.T, version int16, clients int, f func(t *testin
 	})
 }
 
-// park() sends a fetch of all partitions, which have no records yet. So the server answers it only after the given wait.
+// park sends a fetch of all partitions, which have no records yet. So the server answers it only after the given wait.
 func (f *fetcher) park(wait time.Duration) {
 	f.wait = int32(wait.Milliseconds())
 	f.write(frameOf(f.request(f.all()), 99))

@@ -147,7 +147,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// take() waits until n more bytes of Produce requests may be in flight, and counts them. It returns false if the server stops
+// take waits until n more bytes of Produce requests may be in flight, and counts them. It returns false if the server stops
 // first.
 func (s *Server) take(n int64) bool {
 	if !s.budget.Take(n) {

@@ -6,7 +6,7 @@ import "math"
 // memory: an element may have a single byte in the request, but takes some tens of bytes once it is decoded.
 const maxElements = 256 << 10
 
-// The type shape is the layout of a request's body. The broker checks each body against its shape before kmsg decodes it. The check
+// shape is the layout of a request's body. The broker checks each body against its shape before kmsg decodes it. The check
 // allocates no memory, and refuses a body that is shorter than its counts and lengths say. The check is needed because kmsg trusts
 // the counts too much. kmsg allocates an array with up to one element for each remaining byte of the frame, and loops over any
 // number of tagged fields.
@@ -16,7 +16,7 @@ type shape struct {
 	tags     []field // tagged fields with known content
 }
 
-// The type field is a part of a shape. Requests have this field in the versions from field.since to field.until, inclusive.
+// field is a part of a shape. Requests have this field in the versions from field.since to field.until, inclusive.
 type field struct {
 	kind         fieldKind
 	size         int // size of a fixed field, in bytes
@@ -58,20 +58,20 @@ func inTag(tag uint32, of ...field) field {
 	return field{kind: structure, tag: tag, fields: of, until: math.MaxInt16}
 }
 
-// The type walker checks a body against a shape.
+// walker checks a body against a shape.
 type walker struct {
 	decoder
 	version  int16
 	elements int
 }
 
-// fits() reports whether body is a whole request of that version. Further bytes at the end are allowed, as in Kafka.
+// fits reports whether body is a whole request of that version. Further bytes at the end are allowed, as in Kafka.
 func (s *shape) fits(body []byte, version int16) bool {
 	_, fits := s.measure(body, version)
 	return fits
 }
 
-// measure() does the same as fits(), and also returns the number of elements and tagged fields.
+// measure does the same as fits, and also returns the number of elements and tagged fields.
 func (s *shape) measure(body []byte, version int16) (elements int, fits bool) {
 	w := walker{decoder: decoder{rest: body, flexible: version >= s.flexible}, version: version}
 	w.structure(s.fields, s.tags)
@@ -135,7 +135,7 @@ func (w *walker) elementCount() int {
 	return n
 }
 
-// tagged() skips tagged fields, and checks the content of the known ones.
+// tagged skips tagged fields, and checks the content of the known ones.
 func (w *walker) tagged(known []field) {
 	n := w.uvarint()
 	w.elements += int(min(n, maxElements))

@@ -21,7 +21,7 @@ func sampleOf(all uint64) uint64 {
 
 func randomSource() *rand.Rand { return rand.New(rand.NewPCG(1, 2)) }
 
-// fill() sets every field of a request to a random value. Arrays get at most three elements.
+// fill sets every field of a request to a random value. Arrays get at most three elements.
 func fill(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.Struct:

@@ -86,7 +86,7 @@ func (r *shareRequest) outcome(tp wire.TopicPartition) *shareOutcome {
 	return o
 }
 
-// acknowledge() sends the acknowledgements for a partition to its leader. If fetches is true, the caller then fetches from this
+// acknowledge sends the acknowledgements for a partition to its leader. If fetches is true, the caller then fetches from this
 // partition.
 func (r *shareRequest) acknowledge(tp wire.TopicPartition, list []wire.AcknowledgedRecords, fetches bool) {
 	o := r.outcome(tp)
@@ -110,7 +110,7 @@ func (r *shareRequest) key(tp wire.TopicPartition) wire.ShareKey {
 	return wire.ShareKey{Group: r.member.group, TopicPartition: tp}
 }
 
-// release() releases the records that the member has acquired and not acknowledged. It is called when the member's session ends.
+// release releases the records that the member has acquired and not acknowledged. It is called when the member's session ends.
 func (r *shareRequest) release(parts []wire.TopicPartition) {
 	for _, tp := range parts {
 		if r.index[tp] == nil {
@@ -119,7 +119,7 @@ func (r *shareRequest) release(parts []wire.TopicPartition) {
 	}
 }
 
-// settle() waits for the outcomes of all acknowledgements.
+// settle waits for the outcomes of all acknowledgements.
 func (r *shareRequest) settle() {
 	ctx, cancel := r.conn.context(groupMillis)
 	defer cancel()

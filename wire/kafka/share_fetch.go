@@ -70,7 +70,7 @@ func (c *conn) serveShareFetch() error {
 	return c.answerShareFetch(f, nil)
 }
 
-// open() finds the session of the request, and sends the acknowledgements to the leaders of their partitions.
+// open finds the session of the request, and sends the acknowledgements to the leaders of their partitions.
 func (f *shareFetching) open() error {
 	var parts, forgotten []wire.TopicPartition
 	acknowledges := false
@@ -120,7 +120,7 @@ func (f *shareFetching) open() error {
 	return nil
 }
 
-// fetch() asks the partitions for records, and waits if there are none.
+// fetch asks the partitions for records, and waits if there are none.
 func (f *shareFetching) fetch() {
 	c := f.conn
 	c.quota.Wait()
@@ -198,7 +198,7 @@ func (c *conn) answerShareFetch(f *shareFetching, failure error) error {
 	return c.sendFetch(&a)
 }
 
-// failure() appends an error code and its message.
+// failure appends an error code and its message.
 func (e *encoder) failure(code int16, message *string) {
 	e.int16(code)
 	e.nullable(textOf(message))

@@ -41,7 +41,7 @@ const (
 	shareSessionCloses = -1
 )
 
-// next() handles the session epoch of a request, and changes the partitions of the session. It returns a copy of the
+// next handles the session epoch of a request, and changes the partitions of the session. It returns a copy of the
 // partitions.
 func (s *shareSessions) next(of shareMember, c *conn, epoch int32, add, forget []wire.TopicPartition) ([]wire.TopicPartition, error) {
 	s.mu.Lock()
@@ -85,7 +85,7 @@ func (s *shareSessions) served(of shareMember, tp wire.TopicPartition) {
 	}
 }
 
-// remove() removes a session, if it exists.
+// remove removes a session, if it exists.
 func (s *shareSessions) remove(of shareMember) {
 	if session := s.sessions[of]; session != nil {
 		s.parts -= len(session.parts)
@@ -93,7 +93,7 @@ func (s *shareSessions) remove(of shareMember) {
 	}
 }
 
-// change() adds partitions to the session, and removes others. A request may name a partition in both lists: the consumer then
+// change adds partitions to the session, and removes others. A request may name a partition in both lists: the consumer then
 // acknowledges the partition's last records, and stops reading the partition. Such a partition is removed.
 func (s *shareSession) change(add, forget []wire.TopicPartition) {
 	if len(add)+len(forget) == 0 {
@@ -115,7 +115,7 @@ func (s *shareSession) change(add, forget []wire.TopicPartition) {
 	}
 }
 
-// end() removes the sessions of a connection, and returns them.
+// end removes the sessions of a connection, and returns them.
 func (s *shareSessions) end(c *conn) map[shareMember][]wire.TopicPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()

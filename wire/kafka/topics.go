@@ -33,7 +33,7 @@ func findTopic(client *rights.Client, name string) namedTopic {
 	return namedTopic{topic, err}
 }
 
-// check() returns an error if the client cannot use the partition.
+// check returns an error if the client cannot use the partition.
 func (t *namedTopic) check(partition int32) error {
 	if t.err == nil && (partition < 0 || partition >= t.Partitions) {
 		return wire.UnknownTopicOrPartition
@@ -41,7 +41,7 @@ func (t *namedTopic) check(partition int32) error {
 	return t.err
 }
 
-// The type duplicates counts how often a request names each partition.
+// duplicates counts how often a request names each partition.
 type duplicates map[namedPartition]int
 
 type namedPartition struct {

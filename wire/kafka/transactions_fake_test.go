@@ -29,7 +29,7 @@ func lastTransactionRequest[Q any](b *fakeBackend) Q {
 	return none
 }
 
-// change() calls f, which changes the state of the backend. It holds the lock of the backend, since the server runs at the
+// change calls f, which changes the state of the backend. It holds the lock of the backend, since the server runs at the
 // same time.
 func (b *fakeBackend) change(f func()) {
 	b.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/rights"
 )
 
-// The type api is one supported API.
+// api is one supported API.
 type api struct {
 	name     string
 	key      int16
@@ -48,7 +48,7 @@ var apis []api
 // byKey has the supported APIs by key; nil for all others.
 var byKey [kmsg.MaxKey + 1]*api
 
-// init() fills the table apis. With a literal, the compiler would report an initialization cycle, since the table refers to
+// init fills the table apis. With a literal, the compiler would report an initialization cycle, since the table refers to
 // serveAPIVersions, which reads the table.
 func init() {
 	apis = []api{
@@ -156,7 +156,7 @@ func APIs() []Advertised {
 	return list
 }
 
-// supports() reports whether the API has the version.
+// supports reports whether the API has the version.
 func (a *api) supports(version int16) bool { return version >= a.min && version <= a.max }
 
 // refuseVersion closes the connection of a client that uses an unsupported version, as Kafka does. Only ApiVersions is answered:

@@ -2,9 +2,9 @@ package native
 
 import "sync"
 
-// The type admission limits the requests of one connection that are in flight: their number and their bytes. Before the reader
-// reads the body of a request, it waits in enter() until the limits allow the request. The request is then in flight until the
-// writer has written its answer and calls leaveAll(). A request of more than maxBytes is allowed when no other one is in
+// admission limits the requests of one connection that are in flight: their number and their bytes. Before the reader
+// reads the body of a request, it waits in enter until the limits allow the request. The request is then in flight until the
+// writer has written its answer and calls leaveAll. A request of more than maxBytes is allowed when no other one is in
 // flight.
 type admission struct {
 	mu       sync.Mutex
@@ -21,7 +21,7 @@ func (a *admission) init(maxRequests, maxBytes int) {
 	a.maxRequests, a.maxBytes = maxRequests, maxBytes
 }
 
-// enter() waits until a request of n bytes may be in flight. It returns false once close() has been called.
+// enter waits until a request of n bytes may be in flight. It returns false once close has been called.
 func (a *admission) enter(n int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -36,7 +36,7 @@ func (a *admission) enter(n int) bool {
 	return true
 }
 
-// grow() adds the n bytes of an answer to the bytes of its request, which is still in flight. It does not wait.
+// grow adds the n bytes of an answer to the bytes of its request, which is still in flight. It does not wait.
 func (a *admission) grow(n int) {
 	a.mu.Lock()
 	a.bytes += n
@@ -53,7 +53,7 @@ func (a *admission) leaveAll(requests, bytes int) {
 	a.room.Broadcast()
 }
 
-// drained() waits until no request is in flight, or until close() is called.
+// drained waits until no request is in flight, or until close is called.
 func (a *admission) drained() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -85,7 +85,7 @@ func (c *conn) nextToken(f wire.Frame) (*wire.Authenticated, error) {
 	return &wire.Authenticated{Token: answer, Done: !c.login.Authenticating(), Lifetime: lifetime}, nil
 }
 
-// close() closes the connection once the client has got all answers that are ready.
+// close closes the connection once the client has got all answers that are ready.
 func (c *conn) close() {
 	c.out.finish()
 	c.abort()

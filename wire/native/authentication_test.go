@@ -17,7 +17,7 @@ import (
 const loginLifetime = time.Minute
 
 // withLogin runs f in virtual time with a listener that has SASL. The users alice and bob have the password "secret".
-// connect() returns a client that has sent its greeting, and has not authenticated.
+// connect returns a client that has sent its greeting, and has not authenticated.
 func withLogin(t *testing.T, f func(t *testing.T, b *nativetest.Broker, connect func() *rawClient)) {
 	t.Helper()
 	longGreeting := func(c *native.Config) { c.GreetingTimeout = 3 * sasl.LoginTimeout } // by default, both time limits are equal

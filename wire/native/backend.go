@@ -61,7 +61,7 @@ type Forwarder interface {
 	// ListGroups lists the groups of all brokers.
 	ListGroups(ctx context.Context, q *wire.ListGroups) wire.GroupList
 	// Explain says why a group is behind, or why a partition has a problem. For a group, the answer names only resources for
-	// which sees() returns true. For a partition, the caller must check the permissions before it calls Explain.
+	// which sees returns true. For a partition, the caller must check the permissions before it calls Explain.
 	Explain(ctx context.Context, q *wire.ExplainRequest, sees func(wire.Resource) bool) (wire.Diagnosis, error)
 	// ShareProgress returns how far a share group has come in each partition that it reads.
 	ShareProgress(ctx context.Context, group wire.GroupID) ([]wire.SharedPartition, error)

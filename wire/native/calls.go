@@ -8,8 +8,8 @@ import (
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
 
-// task() runs a request on a new goroutine and sends the result to the client. The result is a *wire.Failure if the whole
-// request has failed. If MaxCalls tasks of the connection run already, task() first waits until one of them ends. Meanwhile the
+// task runs a request on a new goroutine and sends the result to the client. The result is a *wire.Failure if the whole
+// request has failed. If MaxCalls tasks of the connection run already, task first waits until one of them ends. Meanwhile the
 // connection reads no further requests.
 func (c *conn) task(f wire.Frame, admitted int, run func(context.Context) wire.Message) {
 	c.quota.Wait()
@@ -83,7 +83,7 @@ func (c *conn) clientErrors(kind wire.Kind, m wire.Message) {
 	}
 }
 
-// call() serves a request that waits for the controller, a replica or a coordinator.
+// call serves a request that waits for the controller, a replica or a coordinator.
 func (c *conn) call(f wire.Frame, admitted int) {
 	run, err := c.prepare(f, c.client(f.Kind))
 	if err != nil {
@@ -93,7 +93,7 @@ func (c *conn) call(f wire.Frame, admitted int) {
 	c.task(f, admitted, run)
 }
 
-// prepare() decodes a request and returns the function that carries it out. That function runs later, and must not use the
+// prepare decodes a request and returns the function that carries it out. That function runs later, and must not use the
 // frame.
 func (c *conn) prepare(f wire.Frame, client rights.Client) (func(context.Context) wire.Message, error) {
 	backend := c.s.backend

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
 
-// The type conn is the connection of one client. The reader goroutine runs serve(), and the writer goroutine runs write().
+// conn is the connection of one client. The reader goroutine runs serve, and the writer goroutine runs write.
 // A request that waits for the controller, a replica or a coordinator is named a call. Each call has its own goroutine, and so has each
 // fetch that waits for records. The number of these goroutines is limited.
 type conn struct {
@@ -39,11 +39,11 @@ type conn struct {
 	stopping atomic.Bool
 	reading  atomic.Bool   // the reader waits for bytes from the client, and not for admission, memory or the Backend
 	frames   atomic.Uint64 // number of frames that the reader has begun to read
-	drain    chan struct{} // closed by stop(); waiting fetches are then answered at once
+	drain    chan struct{} // closed by stop; waiting fetches are then answered at once
 
 	moved atomic.Int64 // bytes read and written
-	// The field "arriving" is true while a frame of more than wire.UnclaimedBytes arrives. Smaller frames do not count towards the limit
-	// of memory. If a large frame stops arriving while other clients wait for memory, pulse() closes the connection.
+	// arriving is true while a frame of more than wire.UnclaimedBytes arrives. Smaller frames do not count towards the limit
+	// of memory. If a large frame stops arriving while other clients wait for memory, pulse closes the connection.
 	arriving atomic.Bool
 
 	// Only the reader uses the following fields.
@@ -72,7 +72,7 @@ func newConn(s *Server, nc net.Conn, caller wire.Caller, logins *sasl.Server) *c
 	return c
 }
 
-// serve() serves the connection until it ends, and returns the cause. It returns nil if stop() has ended the connection.
+// serve serves the connection until it ends, and returns the cause. It returns nil if stop has ended the connection.
 func (c *conn) serve() error {
 	frames, err := c.greet()
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *conn) serve() error {
 	return err
 }
 
-// stop() makes the reader accept no further requests. Requests in flight are still answered.
+// stop makes the reader accept no further requests. Requests in flight are still answered.
 func (c *conn) stop() {
 	if c.stopping.CompareAndSwap(false, true) {
 		close(c.drain)
@@ -103,7 +103,7 @@ func (c *conn) stop() {
 	}
 }
 
-// abort() closes the connection at once. Any goroutine may call it, also repeatedly.
+// abort closes the connection at once. Any goroutine may call it, also repeatedly.
 func (c *conn) abort() {
 	c.cancel()
 	c.admission.close()
@@ -111,7 +111,7 @@ func (c *conn) abort() {
 	_ = c.net.Close()
 }
 
-// greet() reads the client's greeting and answers it. It runs before the writer starts.
+// greet reads the client's greeting and answers it. It runs before the writer starts.
 func (c *conn) greet() (*wire.FrameReader, error) {
 	_ = c.net.SetDeadline(time.Now().Add(c.s.cfg.GreetingTimeout)) //nolint:forbidigo // a socket deadline needs the real time
 	in := buffered(counted{c.net, &c.moved})
@@ -168,11 +168,11 @@ func (c *conn) greet() (*wire.FrameReader, error) {
 	return frames, nil
 }
 
-// read() reads and handles requests until the connection ends, or until the client sends a malformed frame.
+// read reads and handles requests until the connection ends, or until the client sends a malformed frame.
 func (c *conn) read(frames *wire.FrameReader) error {
 	for !c.stopping.Load() {
 		_ = c.net.SetReadDeadline(time.Now().Add(c.s.cfg.IdleTimeout)) //nolint:forbidigo // a socket deadline needs the real time
-		if c.stopping.Load() {                                         // the line above may have overwritten the deadline that stop() has set
+		if c.stopping.Load() {                                         // the line above may have overwritten the deadline that stop has set
 			return nil
 		}
 		c.reading.Store(true)
@@ -212,7 +212,7 @@ func (c *conn) read(frames *wire.FrameReader) error {
 	return nil
 }
 
-// done() releases the memory of the present request, except the part that another goroutine has taken over.
+// done releases the memory of the present request, except the part that another goroutine has taken over.
 func (c *conn) done(buf *wire.Buffer) {
 	buf.Release()
 	c.claim.Give()
@@ -237,8 +237,8 @@ func (c *conn) readFrame(frames *wire.FrameReader, n int) (*wire.Buffer, error) 
 	return buf, err
 }
 
-// pulse() sends a ping each second while the reader is blocked, for example because a slow follower delays a partition.
-// Without pings, the client would assume that the broker is dead. pulse() also closes the connection of a client that holds memory
+// pulse sends a ping each second while the reader is blocked, for example because a slow follower delays a partition.
+// Without pings, the client would assume that the broker is dead. pulse also closes the connection of a client that holds memory
 // without making progress, but only while other clients wait for memory.
 func (c *conn) pulse() {
 	ticker := time.NewTicker(pulseInterval)
@@ -279,8 +279,8 @@ func (c *conn) refuseFrame(err error) error {
 	return err
 }
 
-// handle() serves one request. It queues exactly one answer for each request, now or later. Once the writer has written
-// this answer, the request is no longer in flight. The caller of handle() releases the buffer of the frame.
+// handle serves one request. It queues exactly one answer for each request, now or later. Once the writer has written
+// this answer, the request is no longer in flight. The caller of handle releases the buffer of the frame.
 // The parameter "admitted" is the number of bytes that admission control counts for the request.
 func (c *conn) handle(f wire.Frame, buf *wire.Buffer, admitted int) {
 	c.s.metrics.request(f.Kind)
@@ -333,7 +333,7 @@ func (c *conn) handle(f wire.Frame, buf *wire.Buffer, admitted int) {
 	}
 }
 
-// answer() encodes an answer and queues it. Admission control counts the bytes of the answer like those of the request. So the
+// answer encodes an answer and queues it. Admission control counts the bytes of the answer like those of the request. So the
 // broker soon stops reading from a client that does not read its answers.
 func (c *conn) answer(correlation uint32, admitted int, kind wire.Kind, m wire.Message) {
 	frame := wire.AppendFrame(nil, correlation, kind, m, 0)
@@ -344,7 +344,7 @@ func (c *conn) answer(correlation uint32, admitted int, kind wire.Kind, m wire.M
 	c.out.put(answer{admitted: admitted, frame: frame, bytes: cap(frame)})
 }
 
-// refuse() answers a request with one error for the whole request.
+// refuse answers a request with one error for the whole request.
 func (c *conn) refuse(f wire.Frame, admitted int, err error) {
 	if errors.Is(err, wire.ErrMalformed) {
 		err = wire.Errorf(wire.InvalidRequest, "%v", err)
@@ -353,7 +353,7 @@ func (c *conn) refuse(f wire.Frame, admitted int, err error) {
 	c.answer(f.Correlation, admitted, wire.KindFailed, &wire.Failure{Err: err})
 }
 
-// refused() counts and logs a request that the listener has refused.
+// refused counts and logs a request that the listener has refused.
 func (c *conn) refused(kind wire.Kind, err error) {
 	c.s.metrics.Refused.WithLabelValues(wire.Code(err).Name()).Inc()
 	c.log.Debug("native request refused", "api", kind.String(), "err", err)

@@ -18,7 +18,7 @@ type fetchCall struct {
 	quota       *throttle.Counter
 }
 
-// release() releases the files of the latest results.
+// release releases the files of the latest results.
 func (f *fetchCall) release() {
 	for i := range f.reply.Partitions {
 		r := &f.reply.Partitions[i].Records
@@ -48,7 +48,7 @@ func (c *conn) fetch(f wire.Frame, admitted int) {
 	c.startWaiting(f, call, delay, remote)
 }
 
-// startWaiting calls wait() on a new goroutine, after a delay. If remote is true, it calls forwardFetch() instead. It refuses the fetch if too
+// startWaiting calls wait on a new goroutine, after a delay. If remote is true, it calls forwardFetch instead. It refuses the fetch if too
 // many fetches of the connection wait already, or if there is no memory left.
 func (c *conn) startWaiting(f wire.Frame, call *fetchCall, delay time.Duration, remote bool) {
 	wide := int64(len(call.req.Partitions)) * wire.ListedPartitionBytes
@@ -79,7 +79,7 @@ func (c *conn) giveWide(wide int64) {
 	}
 }
 
-// startFetch calls fetch() on a new goroutine, after a delay. It returns an error if too many fetches of the connection wait already.
+// startFetch calls fetch on a new goroutine, after a delay. It returns an error if too many fetches of the connection wait already.
 func (c *conn) startFetch(delay time.Duration, fetch func()) error {
 	select {
 	case c.slots.fetches <- struct{}{}:
@@ -97,7 +97,7 @@ func (c *conn) startFetch(delay time.Duration, fetch func()) error {
 	return nil
 }
 
-// elsewhere() reports whether another broker leads any partition in the list.
+// elsewhere reports whether another broker leads any partition in the list.
 func elsewhere[T any](f Forwarder, list []T, which func(*T) (wire.TopicID, int32)) bool {
 	for i := range list {
 		if f.Elsewhere(which(&list[i])) {
@@ -131,7 +131,7 @@ func (c *conn) forwardFetch(call *fetchCall) {
 	c.answerFetch(call)
 }
 
-// withdraw() removes the records of topics for which the client has lost its permission while the fetch waited.
+// withdraw removes the records of topics for which the client has lost its permission while the fetch waited.
 func (c *conn) withdraw(call *fetchCall) {
 	check := c.client(wire.KindFetch).TopicIDs()
 	for i := range call.reply.Partitions {
@@ -190,7 +190,7 @@ func (c *conn) readPartitions(call *fetchCall) bool {
 	return urgent || bytes >= max(min(call.req.MinBytes, call.req.MaxBytes), 1)
 }
 
-// readable() returns the end of the records that a fetch could read, exclusive.
+// readable returns the end of the records that a fetch could read, exclusive.
 func readable(f *wire.Fetch, got *wire.Fetched) wire.Offset {
 	if f.Isolation == wire.ReadCommitted {
 		return max(got.LastStableOffset, f.FetchOffset) // the fetch offset can be above the last stable offset
@@ -198,7 +198,7 @@ func readable(f *wire.Fetch, got *wire.Fetched) wire.Offset {
 	return got.HighWatermark
 }
 
-// wait() answers a fetch once there are enough records, the time limit of the fetch ends, or the connection stops. In each round, wait()
+// wait answers a fetch once there are enough records, the time limit of the fetch ends, or the connection stops. In each round, wait
 // asks the backend for a wake-up when one of the partitions gets new records (Park). Then it reads all partitions again.
 func (c *conn) wait(call *fetchCall) {
 	waiter := wire.NewWaiter()

@@ -88,7 +88,7 @@ func TestUnreadAnswersCountAsMemory(t *testing.T) {
 	}
 }
 
-// The type measured is a backend that stores how much memory the listener has claimed when it asks for configs.
+// measured is a backend that stores how much memory the listener has claimed when it asks for configs.
 type measured struct {
 	*nativetest.Broker
 

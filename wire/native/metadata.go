@@ -56,7 +56,7 @@ func (c *conn) metadata(f wire.Frame, admitted int) {
 	})
 }
 
-// describe() answers a request of a client. It also returns the names in the request for which there is no topic.
+// describe answers a request of a client. It also returns the names in the request for which there is no topic.
 func describe(client rights.Client, req *wire.MetadataRequest) (reply *wire.MetadataReply, missing []string) {
 	view := client.View
 	brokers, _ := wire.BrokersAt(client.Caller.Listener, view.Brokers())

@@ -57,7 +57,7 @@ func (c *conn) offsetForEpoch(f wire.Frame, admitted int) {
 	c.answer(f.Correlation, admitted, wire.KindOffsetForEpoch, ends)
 }
 
-// each() returns the result of find() for each element of a list.
+// each returns the result of find for each element of a list.
 func each[Q, R any](all []Q, find func(*Q) R) []R {
 	found := make([]R, len(all))
 	for i := range all {

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type answer is the answer to one request. At most one of answer.frame, answer.produce and answer.fetch is set. For a
+// answer is the answer to one request. At most one of answer.frame, answer.produce and answer.fetch is set. For a
 // Produce with acks=0, none is set: the writer sends nothing, and only counts the request as no longer in flight.
 type answer struct {
 	admitted int // bytes of the request and its answer that count as in flight (see the type admission); "unasked" if there was no request
@@ -19,14 +19,14 @@ type answer struct {
 	fetch    *fetchCall
 
 	bytes int        // memory of the frame or the answer to a fetch, without the records
-	claim wire.Claim // memory that put() has claimed for this answer, and for short answers before it: see outbox
+	claim wire.Claim // memory that put has claimed for this answer, and for short answers before it: see outbox
 }
 
 // unasked is the value of answer.admitted for frames that answer no request.
 const unasked = -1
 
-// The type outbox has the answers that the writer has not taken yet. The admission limits the requests in flight, and a request is in
-// flight until its answer is written. So the number of answers is limited, too. put() never blocks, since its callers include
+// outbox has the answers that the writer has not taken yet. The admission limits the requests in flight, and a request is in
+// flight until its answer is written. So the number of answers is limited, too. put never blocks, since its callers include
 // replicas, which must not wait for a client.
 //
 // The outbox claims memory for the answers until they are written. Short answers have no claim until their total size
@@ -46,7 +46,7 @@ type outbox struct {
 
 func (o *outbox) init(memory *wire.Budget) { o.memory, o.changed.L = memory, &o.mu }
 
-// put() queues an answer, or drops it if the outbox is closed.
+// put queues an answer, or drops it if the outbox is closed.
 func (o *outbox) put(a answer) {
 	o.mu.Lock()
 	if o.closed {
@@ -67,7 +67,7 @@ func (o *outbox) put(a answer) {
 	}
 }
 
-// take() waits for answers and returns all that are ready, or nil if the outbox is closed. The result is valid until the next
+// take waits for answers and returns all that are ready, or nil if the outbox is closed. The result is valid until the next
 // call.
 func (o *outbox) take() []answer {
 	o.mu.Lock()
@@ -88,7 +88,7 @@ func (o *outbox) take() []answer {
 	return taken
 }
 
-// finish() waits until all queued answers are written, or the outbox is closed.
+// finish waits until all queued answers are written, or the outbox is closed.
 func (o *outbox) finish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -108,7 +108,7 @@ func (o *outbox) close() {
 	}
 }
 
-// release() releases the files and the memory of an answer.
+// release releases the files and the memory of an answer.
 func (o *outbox) release(a *answer) {
 	if a.fetch != nil {
 		a.fetch.release()
@@ -121,7 +121,7 @@ func (o *outbox) release(a *answer) {
 // piece has its own time limit, Config.WriteTimeout.
 const maxScratchBytes = 256 << 10
 
-// write() runs on the writer goroutine. It encodes all answers that are ready, and sends short ones together with one write. A failed
+// write runs on the writer goroutine. It encodes all answers that are ready, and sends short ones together with one write. A failed
 // write closes the connection, which also ends the reader.
 func (c *conn) write() {
 	w := newAnswerWriter(c)
@@ -199,7 +199,7 @@ func (w *answerWriter) flush() error {
 	return err
 }
 
-// send() writes b in pieces, and counts each of them as progress. Otherwise conn.pulse would see no progress during a long answer, and
+// send writes b in pieces, and counts each of them as progress. Otherwise conn.pulse would see no progress during a long answer, and
 // could close the connection although the client still reads.
 func (w *answerWriter) send(b []byte) error {
 	for len(b) > 0 {
@@ -214,7 +214,7 @@ func (w *answerWriter) send(b []byte) error {
 	return nil
 }
 
-// wrote() counts n bytes that the writer has written.
+// wrote counts n bytes that the writer has written.
 func (w *answerWriter) wrote(n int) {
 	w.c.s.metrics.SentBytes.Add(float64(n))
 	w.c.moved.Add(int64(n))

@@ -82,7 +82,7 @@ func actionOf(k wire.Kind) *rights.Action {
 	return actions[k]
 }
 
-// client() returns a rights.Client for a request of the given kind. It has the present rights of the connection's client.
+// client returns a rights.Client for a request of the given kind. It has the present rights of the connection's client.
 func (c *conn) client(k wire.Kind) rights.Client {
 	client := rights.Client{View: c.s.backend.View(), Caller: &c.caller, Action: actionOf(k), Log: c.s.cfg.Audit, Used: &c.used, Connection: &c.about}
 	if client.Log != nil { // only the audit log needs the time

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
 
-// The type guarded is a broker with an authorizer. It records the calls of methods that change something or read records.
+// guarded is a broker with an authorizer. It records the calls of methods that change something or read records.
 type guarded struct {
 	*nativetest.Broker
 
@@ -38,7 +38,7 @@ func (b *guarded) View() wire.View {
 	return guardedView{b.Broker.View(), b.access}
 }
 
-// permit() changes the ACLs. It returns the calls that were recorded since the previous call of permit.
+// permit changes the ACLs. It returns the calls that were recorded since the previous call of permit.
 func (b *guarded) permit(a wire.Access) (calls []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -70,7 +70,7 @@ func BenchmarkProduce(b *testing.B) {
 	}
 }
 
-// loop() sends one frame repeatedly. The parameter "window" is the maximum number of requests in flight, and answerBytes is
+// loop sends one frame repeatedly. The parameter "window" is the maximum number of requests in flight, and answerBytes is
 // the size of each answer.
 func loop(b *testing.B, client net.Conn, frame []byte, answerBytes, window int) {
 	b.Helper()

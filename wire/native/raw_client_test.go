@@ -28,7 +28,7 @@ type rawClient struct {
 // plainClient is a client of the listener that every broker has by default.
 var plainClient = wire.Caller{Principal: wire.Anonymous, Host: "127.0.0.1", Listener: wire.DefaultListener}
 
-// bubble() runs a test in virtual time with a server. It fails the test if the server leaves a goroutine behind.
+// bubble runs a test in virtual time with a server. It fails the test if the server leaves a goroutine behind.
 func bubble(t *testing.T, change func(*native.Config), f func(t *testing.T, b *nativetest.Broker, s *native.Server, connect func() *rawClient)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -68,7 +68,7 @@ func (p *rawClient) write(b ...byte) {
 	}
 }
 
-// greet() sends a valid greeting and checks the answer.
+// greet sends a valid greeting and checks the answer.
 func (p *rawClient) greet() *rawClient {
 	p.t.Helper()
 	return p.greetBroker(1)
@@ -95,7 +95,7 @@ func (p *rawClient) magic() {
 	}
 }
 
-// send() sends a request and returns its correlation id.
+// send sends a request and returns its correlation id.
 func (p *rawClient) send(kind wire.Kind, m wire.Message, payload ...byte) uint32 {
 	p.t.Helper()
 	p.next++
@@ -103,7 +103,7 @@ func (p *rawClient) send(kind wire.Kind, m wire.Message, payload ...byte) uint32
 	return p.next
 }
 
-// read() reads one frame. The frame remains valid, since its buffer is never released.
+// read reads one frame. The frame remains valid, since its buffer is never released.
 func (p *rawClient) read() wire.Frame {
 	p.t.Helper()
 	buf, err := p.frames.Next()
@@ -127,7 +127,7 @@ func (p *rawClient) parse(f wire.Frame, kind wire.Kind, m wire.Message) {
 	}
 }
 
-// ask() sends a request and reads its answer, which must be the next frame.
+// ask sends a request and reads its answer, which must be the next frame.
 func (p *rawClient) ask(kind wire.Kind, req, reply wire.Message, payload ...byte) wire.Frame {
 	p.t.Helper()
 	id := p.send(kind, req, payload...)
@@ -139,7 +139,7 @@ func (p *rawClient) ask(kind wire.Kind, req, reply wire.Message, payload ...byte
 	return f
 }
 
-// refused() reads an answer with an error for the whole request, and checks its code.
+// refused reads an answer with an error for the whole request, and checks its code.
 func (p *rawClient) refused(id uint32, code wire.ErrorCode) {
 	p.t.Helper()
 	var failure wire.Failure
@@ -150,7 +150,7 @@ func (p *rawClient) refused(id uint32, code wire.ErrorCode) {
 	}
 }
 
-// gone() fails the test unless the server has closed the connection.
+// gone fails the test unless the server has closed the connection.
 func (p *rawClient) gone() {
 	p.t.Helper()
 	if _, err := p.frames.Next(); !errors.Is(err, io.EOF) {
@@ -168,13 +168,13 @@ func (p *rawClient) goneAfter(want time.Duration) {
 	}
 }
 
-// alive() checks that the connection still answers a ping.
+// alive checks that the connection still answers a ping.
 func (p *rawClient) alive() {
 	p.t.Helper()
 	p.ask(wire.KindPing, &wire.Empty{}, &wire.Empty{})
 }
 
-// batch() returns a record batch with one record.
+// batch returns a record batch with one record.
 func batch(value string) []byte {
 	var b record.Builder
 	b.Reset(record.None, 0, false)

@@ -20,7 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 )
 
-// The type disk is a backend whose fetches return parts of a real file.
+// disk is a backend whose fetches return parts of a real file.
 type disk struct {
 	*nativetest.Broker
 
@@ -65,7 +65,7 @@ func newDisk(t *testing.T, size int) (*disk, []byte) {
 	return &disk{Broker: nativetest.New(), file: file}, content
 }
 
-// The type broker has all methods that the server of the native protocol calls.
+// broker has all methods that the server of the native protocol calls.
 type broker interface {
 	native.Backend
 	native.Forwarder
@@ -81,7 +81,7 @@ func overTCP(t testing.TB, b broker) *rawClient {
 	return served(t, l, b)
 }
 
-// served() serves a broker on a listener, and returns a client that is connected to this listener.
+// served serves a broker on a listener, and returns a client that is connected to this listener.
 func served(t testing.TB, l net.Listener, b broker) *rawClient {
 	t.Helper()
 	s := native.New(native.DefaultConfig(), b, b, slog.New(slog.DiscardHandler), native.Metrics{}, time.Now)
@@ -151,7 +151,7 @@ func TestFetchReturnsRecordsFromFile(t *testing.T) {
 	}
 }
 
-// The type deadlines is a listener that counts the write deadlines of its connections.
+// deadlines is a listener that counts the write deadlines of its connections.
 type deadlines struct {
 	net.Listener
 

@@ -187,7 +187,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// welcome() returns the answer to a greeting, or an error if the client and the broker have no common version.
+// welcome returns the answer to a greeting, or an error if the client and the broker have no common version.
 func (s *Server) welcome(g *wire.Greeting) (*wire.Welcome, error) {
 	version := min(g.MaxProtocol, wire.MaxProtocol)
 	if version < g.MinProtocol || version < wire.MinProtocol {
@@ -202,10 +202,10 @@ func (s *Server) welcome(g *wire.Greeting) (*wire.Welcome, error) {
 	}, nil
 }
 
-// buffered() adds a buffer to r, so that one read returns several small frames.
+// buffered adds a buffer to r, so that one read returns several small frames.
 func buffered(r io.Reader) io.Reader { return bufio.NewReaderSize(r, readBufferBytes) }
 
-// The type counted is a reader that counts its bytes: each Read adds their number to counted.moved.
+// counted is a reader that counts its bytes: each Read adds their number to counted.moved.
 type counted struct {
 	io.Reader
 

@@ -163,7 +163,7 @@ func TestServerReadsNoRequestsWhileClientReadsNoAnswers(t *testing.T) {
 	})
 }
 
-// transactional() returns a batch that belongs to a transaction.
+// transactional returns a batch that belongs to a transaction.
 func transactional() []byte {
 	var builder record.Builder
 	builder.Reset(record.None, 0, false)
@@ -459,7 +459,7 @@ func TestShutdownEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// The type slow is a backend whose controller does not answer. Its fetches fail, and their error has no Kafka error code.
+// slow is a backend whose controller does not answer. Its fetches fail, and their error has no Kafka error code.
 type slow struct{ *nativetest.Broker }
 
 func (slow) InitProducerID(ctx context.Context, _ wire.InitProducerID) (wire.ProducerIdentity, error) {

@@ -81,7 +81,7 @@ type shareFetching struct {
 	records wire.Records // the records in the reply; all are from one partition
 }
 
-// run() gets records or errors from the partitions, and waits if there are neither.
+// run gets records or errors from the partitions, and waits if there are neither.
 func (s *shareFetching) run() {
 	c := s.conn
 	if err := c.client(wire.KindShareFetch).CheckGroup(s.req.Group); err != nil {
@@ -108,7 +108,7 @@ func (s *shareFetching) run() {
 	}
 }
 
-// answer() sends the reply with a copy of the records.
+// answer sends the reply with a copy of the records.
 func (s *shareFetching) answer(correlation uint32, admitted int) {
 	c := s.conn
 	s.reply.LockDuration = c.s.backend.ShareLockDuration(s.req.Group)

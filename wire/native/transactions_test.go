@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// initialize() returns the identity for the first transaction of a producer.
+// initialize returns the identity for the first transaction of a producer.
 func (p *rawClient) initialize(id string) wire.ProducerIdentity {
 	p.t.Helper()
 	var next wire.TransactionProducer

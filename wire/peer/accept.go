@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type arrival is a pair of links that another broker dials. One or both of its two connections have arrived.
+// arrival is a pair of links that another broker dials. One or both of its two connections have arrived.
 type arrival struct {
 	greeting wire.LinkGreeting // the same on both connections, except for Bulk
 	control  *conn
@@ -51,7 +51,7 @@ func (l *Links) Serve(c net.Conn) {
 	<-p.done
 }
 
-// answer() reads the greeting on one connection. Each connection of a pair has its own goroutine. The goroutine whose greeting arrives
+// answer reads the greeting on one connection. Each connection of a pair has its own goroutine. The goroutine whose greeting arrives
 // last continues the handshake for both connections, and the other one waits for the result.
 func (l *Links) answer(ctx context.Context, raw net.Conn) (*pair, error) {
 	release := context.AfterFunc(ctx, func() { _ = raw.Close() })
@@ -89,7 +89,7 @@ func (l *Links) answer(ctx context.Context, raw net.Conn) (*pair, error) {
 	return a.pair, a.err
 }
 
-// arrive() adds a connection to its pair, and reports whether the pair now has both connections.
+// arrive adds a connection to its pair, and reports whether the pair now has both connections.
 func (l *Links) arrive(c *conn, greeting wire.LinkGreeting) (a *arrival, whole bool, err error) {
 	bulk := greeting.Bulk
 	greeting.Bulk = false
@@ -117,7 +117,7 @@ func (l *Links) arrive(c *conn, greeting wire.LinkGreeting) (a *arrival, whole b
 	return a, whole, nil
 }
 
-// evict() drops a random pair that waits for its second connection. So brokers that never open the second connection cannot
+// evict drops a random pair that waits for its second connection. So brokers that never open the second connection cannot
 // keep other brokers out for long.
 func (l *Links) evict() {
 	for key, a := range l.arrivals {
@@ -128,8 +128,8 @@ func (l *Links) evict() {
 	}
 }
 
-// leave() removes a pair whose second connection has not arrived in time. It returns false if the second connection has
-// arrived after all, or if evict() has already removed the pair.
+// leave removes a pair whose second connection has not arrived in time. It returns false if the second connection has
+// arrived after all, or if evict has already removed the pair.
 func (l *Links) leave(a *arrival) bool {
 	key := arrivalKey{a.greeting.From.Broker, a.greeting.From.Incarnation, a.greeting.Nonce}
 	l.mu.Lock()
@@ -141,7 +141,7 @@ func (l *Links) leave(a *arrival) bool {
 	return true
 }
 
-// welcome() answers the greetings of a pair. Two brokers use only one pair, which each of them keeps in broker.slot. The
+// welcome answers the greetings of a pair. Two brokers use only one pair, which each of them keeps in broker.slot. The
 // broker with the lower id decides which pair that is. If this broker decides, it puts the pair into broker.slot before
 // it answers. Otherwise it first waits until the other broker has confirmed the pair.
 func (l *Links) welcome(ctx context.Context, a *arrival) (*pair, error) {

@@ -8,13 +8,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type broker is the state of the links to another broker. Links.mu guards all fields except broker.live.
+// broker is the state of the links to another broker. Links.mu guards all fields except broker.live.
 type broker struct {
 	id   wire.BrokerID
 	live atomic.Pointer[pair] // pair of links that is up, which Send uses; nil if none is up
 
-	// The field "slot" has the only pair of links that this broker uses to the other broker, or nil. The pair is up or in its handshake. A new
-	// pair can replace the present one if the present one has failed, or if admit() allows this.
+	// slot has the only pair of links that this broker uses to the other broker, or nil. The pair is up or in its handshake. A new
+	// pair can replace the present one if the present one has failed, or if admit allows this.
 	slot *pair
 	last chan struct{} // pair.done of the latest launched pair; if no pair was launched yet, a closed channel
 	lost uint64        // for LinkGreeting.Lost: nonce of the latest pair that was up and has ended; 0 if none
@@ -40,7 +40,7 @@ func newBroker(id wire.BrokerID) *broker {
 	return b
 }
 
-// current() returns the pair that is up or in its handshake, or nil.
+// current returns the pair that is up or in its handshake, or nil.
 func (b *broker) current() *pair {
 	if b.slot == nil || b.slot.isFailed() {
 		return nil
@@ -48,7 +48,7 @@ func (b *broker) current() *pair {
 	return b.slot
 }
 
-// admit() returns why a pair of links cannot replace the present pair, or nil if it can. The parameter "confirmed" is true
+// admit returns why a pair of links cannot replace the present pair, or nil if it can. The parameter "confirmed" is true
 // if the other broker has the right to choose the pair, and has chosen p.
 //
 // If the same incarnation is linked already, the new pair is refused, unless "confirmed" is true or the other broker has lost
@@ -77,7 +77,7 @@ func (b *broker) admit(p *pair, confirmed bool) *refusal {
 	return refuse(reasonLinked, "broker %d is linked already", b.id)
 }
 
-// claim() puts a pair into broker.slot if admit() allows it. The caller must then launch or abandon the pair.
+// claim puts a pair into broker.slot if admit allows it. The caller must then launch or abandon the pair.
 func (b *broker) claim(p *pair, confirmed bool) *refusal {
 	if r := b.admit(p, confirmed); r != nil {
 		return r
@@ -89,7 +89,7 @@ func (b *broker) claim(p *pair, confirmed bool) *refusal {
 	return nil
 }
 
-// linked() stores which incarnation of the other broker is linked now.
+// linked stores which incarnation of the other broker is linked now.
 func (b *broker) linked(incarnation wire.Incarnation) {
 	b.former = slices.DeleteFunc(b.former, func(r wire.Incarnation) bool { return r == incarnation })
 	if b.latest != 0 && b.latest != incarnation {
@@ -109,7 +109,7 @@ func (b *broker) inUse() bool {
 	}
 }
 
-// claim() puts a pair into the broker.slot of its broker. It refuses the pair if ctx has ended, for example because ForgetPeer
+// claim puts a pair into the broker.slot of its broker. It refuses the pair if ctx has ended, for example because ForgetPeer
 // has removed the broker.
 func (l *Links) claim(ctx context.Context, p *pair, confirmed bool) (*broker, *refusal) {
 	l.mu.Lock()
@@ -128,7 +128,7 @@ func (l *Links) claim(ctx context.Context, p *pair, confirmed bool) (*broker, *r
 	return b, nil
 }
 
-// admit() returns why claim() would refuse the pair now, or nil.
+// admit returns why claim would refuse the pair now, or nil.
 func (l *Links) admit(p *pair) *refusal {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,7 +138,7 @@ func (l *Links) admit(p *pair) *refusal {
 	return nil
 }
 
-// launch() starts a pair that claim() has accepted.
+// launch starts a pair that claim has accepted.
 func (l *Links) launch(b *broker, p *pair) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -151,7 +151,7 @@ func (l *Links) launch(b *broker, p *pair) {
 	l.goroutines.Go(func() { l.run(b, p) })
 }
 
-// abandon() ends a pair that was not launched.
+// abandon ends a pair that was not launched.
 func (l *Links) abandon(b *broker, p *pair, cause error) {
 	p.fail(cause)
 	l.mu.Lock()
@@ -159,7 +159,7 @@ func (l *Links) abandon(b *broker, p *pair, cause error) {
 	l.vacate(b, p)
 }
 
-// ended() removes a pair of links that has ended. wasUp is true if the links were up, which means that LinkUp was called.
+// ended removes a pair of links that has ended. wasUp is true if the links were up, which means that LinkUp was called.
 func (l *Links) ended(b *broker, p *pair, wasUp bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -172,7 +172,7 @@ func (l *Links) ended(b *broker, p *pair, wasUp bool) {
 	l.vacate(b, p)
 }
 
-// vacate() removes a pair from broker.slot and closes pair.done.
+// vacate removes a pair from broker.slot and closes pair.done.
 func (l *Links) vacate(b *broker, p *pair) {
 	if b.slot == p {
 		b.slot = nil

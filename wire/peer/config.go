@@ -38,7 +38,7 @@ type Config struct {
 // DefaultConfig returns the defaults, which suit brokers in one data centre.
 func DefaultConfig() Config { return Config{}.complete() }
 
-// complete() returns a copy with defaults for all zero fields.
+// complete returns a copy with defaults for all zero fields.
 func (c Config) complete() Config {
 	for field, preset := range map[*int]int{
 		&c.BulkQueueBytes:    16 << 20,

@@ -15,7 +15,7 @@ const (
 	readBuffer        = 64 << 10
 )
 
-// The type conn is one of the two TCP connections between two brokers, the control link or the bulk link, also during the
+// conn is one of the two TCP connections between two brokers, the control link or the bulk link, also during the
 // handshake.
 type conn struct {
 	net.Conn          // used for reads and writes: TLS, or the same as conn.raw
@@ -30,10 +30,10 @@ func newConn(c, raw net.Conn) *conn {
 	return &conn{Conn: c, raw: raw, in: in, frames: wire.NewFrameReader(bufio.NewReaderSize(in, readBuffer), maxHandshakeFrame)}
 }
 
-// close() closes the connection, which ends all reads and writes.
+// close closes the connection, which ends all reads and writes.
 func (c *conn) close() { _ = c.raw.Close() }
 
-// send() writes one message of the handshake.
+// send writes one message of the handshake.
 func (c *conn) send(m wire.Message) error {
 	b := wire.AppendMessage(make([]byte, lengthBytes), m)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-lengthBytes))
@@ -41,7 +41,7 @@ func (c *conn) send(m wire.Message) error {
 	return err
 }
 
-// receive() reads one message of the handshake.
+// receive reads one message of the handshake.
 func (c *conn) receive(m wire.Message) error {
 	b, err := c.frames.Next()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// keep() maintains a pair of links to a broker: the control link and the bulk link. It dials whenever the pair is neither up nor
+// keep maintains a pair of links to a broker: the control link and the bulk link. It dials whenever the pair is neither up nor
 // in its handshake.
 func (l *Links) keep(life context.Context, b *broker) {
 	redial := redials{cfg: &l.cfg, pause: l.cfg.RedialMin}
@@ -45,7 +45,7 @@ func (l *Links) keep(life context.Context, b *broker) {
 	}
 }
 
-// The type redials computes the pauses between attempts to dial a broker.
+// redials computes the pauses between attempts to dial a broker.
 type redials struct {
 	cfg     *Config
 	pause   time.Duration // next pause, without jitter
@@ -93,7 +93,7 @@ func (r *redials) next() time.Duration {
 	return wait
 }
 
-// present() returns the pair that is up or in its handshake, or nil. It also returns broker.broken: an incarnation that
+// present returns the pair that is up or in its handshake, or nil. It also returns broker.broken: an incarnation that
 // has lost its links, but may still run.
 func (l *Links) present(b *broker) (*pair, wire.Incarnation) {
 	l.mu.RLock()
@@ -112,7 +112,7 @@ func (l *Links) reportRefused(b *broker, incarnation wire.Incarnation) {
 	}
 }
 
-// dial() tries the addresses of a broker in turn, beginning with the last address that worked. If onlyReached is true, it
+// dial tries the addresses of a broker in turn, beginning with the last address that worked. If onlyReached is true, it
 // tries only that address.
 //
 // If dial returns ECONNREFUSED, the process of the broker may have ended. dial returns this error in two cases:
@@ -178,7 +178,7 @@ func (l *Links) dialPair(ctx context.Context, id wire.BrokerID, address string, 
 	return err
 }
 
-// greet() opens one connection and sends the greeting. The connection is closed if ctx ends before conn.release is called.
+// greet opens one connection and sends the greeting. The connection is closed if ctx ends before conn.release is called.
 func (l *Links) greet(ctx context.Context, address string, m *wire.LinkGreeting) (*conn, error) {
 	c, err := l.greetWith(ctx, address, m, l.cfg.TLS != nil)
 	if err != nil && l.cfg.TLSOptional && LacksTLS(err) {
@@ -216,7 +216,7 @@ func (l *Links) greetWith(ctx context.Context, address string, m *wire.LinkGreet
 	return c, nil
 }
 
-// agree() reads the answers to both greetings, confirms or refuses the pair, and starts it.
+// agree reads the answers to both greetings, confirms or refuses the pair, and starts it.
 func (l *Links) agree(ctx context.Context, address string, greeting *wire.LinkGreeting, control, bulk *conn) error {
 	var answers [2]wire.LinkWelcome
 	for i, c := range []*conn{control, bulk} {
@@ -241,7 +241,7 @@ func (l *Links) agree(ctx context.Context, address string, greeting *wire.LinkGr
 	return l.settle(b, p, err)
 }
 
-// settle() ends the handshake of a pair that claim() has accepted. It launches the pair, or abandons it after an error.
+// settle ends the handshake of a pair that claim has accepted. It launches the pair, or abandons it after an error.
 func (l *Links) settle(b *broker, p *pair, err error) error {
 	for _, c := range []*conn{p.control.conn, p.bulk.conn} {
 		if !c.release() && err == nil {

@@ -20,7 +20,7 @@ func (f dialFunc) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return NetDialer{}.Dial(ctx, address)
 }
 
-// The type cuttable is a Dialer that can break its connections. It can also simulate addresses that do not answer.
+// cuttable is a Dialer that can break its connections. It can also simulate addresses that do not answer.
 type cuttable struct {
 	mu         sync.Mutex
 	conns      []net.Conn
@@ -44,7 +44,7 @@ func (d *cuttable) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return c, err
 }
 
-// cut() breaks every second connection, beginning with conns[first]. The two connections of a pair of links are dialled
+// cut breaks every second connection, beginning with conns[first]. The two connections of a pair of links are dialled
 // one after the other, so every pair loses a connection and ends.
 func (d *cuttable) cut(first int) {
 	d.mu.Lock()

@@ -21,7 +21,7 @@ const (
 	maxProtocol = 1
 )
 
-// accept() prepares a connection that another broker has dialled. If TLS is optional, the other broker decides whether to
+// accept prepares a connection that another broker has dialled. If TLS is optional, the other broker decides whether to
 // begin a TLS handshake.
 func (l *Links) accept(ctx context.Context, raw net.Conn) (*conn, error) {
 	if l.cfg.TLS == nil {
@@ -40,7 +40,7 @@ func (l *Links) accept(ctx context.Context, raw net.Conn) (*conn, error) {
 	return l.handshake(ctx, tls.Server(c, l.tlsConfig()), raw)
 }
 
-// encrypt() does the TLS handshake with a broker that this broker has dialled.
+// encrypt does the TLS handshake with a broker that this broker has dialled.
 func (l *Links) encrypt(ctx context.Context, raw net.Conn, address string) (*conn, error) {
 	cfg := l.tlsConfig()
 	if host, _, err := net.SplitHostPort(address); err == nil && cfg.ServerName == "" {
@@ -76,7 +76,7 @@ func isAccident(err error) bool {
 		errors.As(err, &network) && network.Op != "remote error" && network.Op != "local error"
 }
 
-// check() returns why this broker cannot be linked with another one, or nil. Both sides of the handshake call it.
+// check returns why this broker cannot be linked with another one, or nil. Both sides of the handshake call it.
 func (l *Links) check(other wire.LinkEnd) *refusal {
 	switch {
 	case other.Broker < 0 || other.Incarnation == 0:
@@ -94,7 +94,7 @@ func (l *Links) check(other wire.LinkEnd) *refusal {
 }
 
 // checkGreeting validates the greeting of the broker that dialled. It checks the protocol versions, and whether the
-// greeting is for this broker. It calls check() for the other values, such as the cluster.
+// greeting is for this broker. It calls check for the other values, such as the cluster.
 func (l *Links) checkGreeting(m *wire.LinkGreeting) *refusal {
 	switch {
 	case m.MinProtocol > maxProtocol || m.MaxProtocol < minProtocol:

@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type link is one of the two links to another broker: the bulk link or the control link. It has a reader goroutine and
+// link is one of the two links to another broker: the bulk link or the control link. It has a reader goroutine and
 // a writer goroutine.
 type link struct {
 	links *Links
@@ -39,10 +39,10 @@ func (l *Links) newLink(p *pair, c *conn, bulk bool) *link {
 	return k
 }
 
-// errPanic is the error with which a link ends after a panic in deliver().
+// errPanic is the error with which a link ends after a panic in deliver.
 var errPanic = errors.New("the handling of a message panicked")
 
-// read() delivers messages until the link ends.
+// read delivers messages until the link ends.
 func (k *link) read() error {
 	k.conn.in.timeout = k.links.cfg.ReadTimeout
 	k.conn.frames.Limit(k.maxFrame)
@@ -65,7 +65,7 @@ func (k *link) read() error {
 	}
 }
 
-// deliver() parses a frame and passes the message to the handler. A panic ends the link but not the process, since bytes from
+// deliver parses a frame and passes the message to the handler. A panic ends the link but not the process, since bytes from
 // the network may have caused it.
 func (k *link) deliver(b *wire.Buffer) (err error) {
 	l := k.links
@@ -94,7 +94,7 @@ func (k *link) deliver(b *wire.Buffer) (err error) {
 	return nil
 }
 
-// write() writes queued messages until the link ends. If there are none, it writes pings.
+// write writes queued messages until the link ends. If there are none, it writes pings.
 func (k *link) write() error {
 	w := newWriter(k)
 	pings := time.NewTicker(k.links.cfg.PingInterval)
@@ -125,7 +125,7 @@ func (k *link) write() error {
 // maxWriteBytes is the size of the largest write. The other broker must read this many bytes within the write timeout.
 const maxWriteBytes = 256 << 10
 
-// The type writer combines many frames from the queue into few writes. On plain TCP it does not copy payloads.
+// writer combines many frames from the queue into few writes. On plain TCP it does not copy payloads.
 type writer struct {
 	*link
 	tcp     bool
@@ -144,7 +144,7 @@ func newWriter(k *link) *writer {
 	return &writer{link: k, tcp: tcp}
 }
 
-// write() writes a batch. It releases the buffers of all frames, also after an error.
+// write writes a batch. It releases the buffers of all frames, also after an error.
 func (w *writer) write(b *batch) error {
 	w.batch, w.done, w.current = b, 0, 0
 	defer func() { releaseAll(b.frames[w.done:]) }()
@@ -165,7 +165,7 @@ func (w *writer) write(b *batch) error {
 	return w.flush()
 }
 
-// put() adds bytes to the next write. When the write has maxWriteBytes bytes, put calls flush().
+// put adds bytes to the next write. When the write has maxWriteBytes bytes, put calls flush.
 func (w *writer) put(b []byte) error {
 	for len(b) > 0 {
 		n := min(len(b), maxWriteBytes-w.size)
@@ -181,7 +181,7 @@ func (w *writer) put(b []byte) error {
 	return nil
 }
 
-// flush() writes the pieces, and releases the buffers of all frames that are written completely.
+// flush writes the pieces, and releases the buffers of all frames that are written completely.
 func (w *writer) flush() error {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(w.links.cfg.WriteTimeout)); err != nil { //nolint:forbidigo // a socket deadline needs the real time
 		return err
@@ -220,7 +220,7 @@ func (w *writer) writePieces() error {
 	return err
 }
 
-// ping() writes an empty frame.
+// ping writes an empty frame.
 func (w *writer) ping() error {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(w.links.cfg.WriteTimeout)); err != nil { //nolint:forbidigo // a socket deadline needs the real time
 		return err
@@ -230,7 +230,7 @@ func (w *writer) ping() error {
 	return err
 }
 
-// cause() adds the name of the link to an error.
+// cause adds the name of the link to an error.
 func (k *link) cause(err error) error {
 	return fmt.Errorf("%s link to broker %s: %w", k.name, strconv.Itoa(int(k.pair.remote.Broker)), err)
 }

@@ -116,7 +116,7 @@ func (l *Links) Queued(to wire.BrokerID) (bytes, limit int) {
 	return bytes, l.cfg.BulkQueueBytes
 }
 
-// live() returns the pair of links to a broker, or nil if the links are not up.
+// live returns the pair of links to a broker, or nil if the links are not up.
 func (l *Links) live(id wire.BrokerID) *pair {
 	l.mu.RLock()
 	b := l.brokers[id]
@@ -151,7 +151,7 @@ func (l *Links) Close(ctx context.Context) error {
 	}
 }
 
-// enter() registers a goroutine for which Close waits. It returns false after Close.
+// enter registers a goroutine for which Close waits. It returns false after Close.
 func (l *Links) enter() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

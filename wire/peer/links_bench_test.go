@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type counter is a handler that releases the buffers of all messages. After the expected number of messages, it closes
+// counter is a handler that releases the buffers of all messages. After the expected number of messages, it closes
 // counter.done.
 type counter struct {
 	*recorder

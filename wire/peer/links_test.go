@@ -14,7 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type event is a call of a Handler.
+// event is a call of a Handler.
 type event struct {
 	call        string // "up", "down", "deliver", "refused" or "room"; "room" means that a full queue has room again
 	broker      wire.BrokerID
@@ -23,12 +23,12 @@ type event struct {
 	cause       error
 }
 
-// The type recorder is a Handler that records all calls in order.
+// recorder is a Handler that records all calls in order.
 type recorder struct {
 	mu     sync.Mutex
 	events []event
 	more   chan struct{} // capacity 1; signals a new event
-	next   int           // first event that wait() has not returned or skipped
+	next   int           // first event that wait has not returned or skipped
 }
 
 func newRecorder() *recorder { return &recorder{more: make(chan struct{}, 1)} }
@@ -66,7 +66,7 @@ func (r *recorder) Refused(b wire.BrokerID, incarnation wire.Incarnation) {
 // waitLimit is the time limit for expected events.
 const waitLimit = 20 * time.Second
 
-// wait() returns the next event of the given kind, and skips all events before it.
+// wait returns the next event of the given kind, and skips all events before it.
 func (r *recorder) wait(t *testing.T, call string) event {
 	t.Helper()
 	timeout := time.NewTimer(waitLimit)
@@ -90,7 +90,7 @@ func (r *recorder) wait(t *testing.T, call string) event {
 	}
 }
 
-// calls() returns all events as text, for failure messages.
+// calls returns all events as text, for failure messages.
 func (r *recorder) calls() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,7 +158,7 @@ func identity(id wire.BrokerID, incarnation wire.Incarnation) Identity {
 	return Identity{ClusterID: "cluster", Broker: id, Directory: fmt.Sprintf("dir-%d", id), Incarnation: incarnation, RecoveryEpoch: 1}
 }
 
-// start() starts the links of a broker. They are closed at the end of the test.
+// start starts the links of a broker. They are closed at the end of the test.
 func start(t testing.TB, self Identity, s setting) *testBroker {
 	t.Helper()
 	if s.dialer == nil {
@@ -189,7 +189,7 @@ func start(t testing.TB, self Identity, s setting) *testBroker {
 	return n
 }
 
-// accept() reads the preface (the first four bytes) and serves the connection, like the cluster port of a broker.
+// accept reads the preface (the first four bytes) and serves the connection, like the cluster port of a broker.
 func (n *testBroker) accept() {
 	for {
 		c, err := n.listener.Accept()
@@ -207,7 +207,7 @@ func (n *testBroker) accept() {
 	}
 }
 
-// stop() closes the listener and all links, like the end of a process.
+// stop closes the listener and all links, like the end of a process.
 func (n *testBroker) stop(t testing.TB) {
 	t.Helper()
 	n.listener.Close()

@@ -26,7 +26,7 @@ type Metrics struct {
 // unknownKind stands for all unknown kinds of messages in the metrics. No message has this kind.
 const unknownKind = math.MaxUint8
 
-// complete() returns a copy without nil fields.
+// complete returns a copy without nil fields.
 func (m *Metrics) complete() *Metrics {
 	var c Metrics
 	if m != nil {

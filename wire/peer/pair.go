@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type pair is the two links to a broker, which begin and end together.
+// pair is the two links to a broker, which begin and end together.
 type pair struct {
 	remote Identity
 	nonce  uint64 // identifies the pair; chosen by the broker that dialled
@@ -18,12 +18,12 @@ type pair struct {
 
 	control, bulk *link
 
-	before <-chan struct{} // closed when the previous pair has ended; set by launch()
+	before <-chan struct{} // closed when the previous pair has ended; set by launch
 	done   chan struct{}   // closed when the pair has ended completely
 	uptime time.Duration   // time for which the links were up; set before pair.done is closed
 
 	once   sync.Once
-	failed chan struct{} // closed by fail()
+	failed chan struct{} // closed by fail
 	cause  error         // first error; set before pair.failed is closed
 }
 
@@ -40,7 +40,7 @@ func (l *Links) newPair(remote Identity, nonce, lost uint64, control, bulk *conn
 	return p
 }
 
-// fail() ends both links. Only the first call sets the cause.
+// fail ends both links. Only the first call sets the cause.
 func (p *pair) fail(cause error) {
 	p.once.Do(func() {
 		p.cause = cause
@@ -61,7 +61,7 @@ func (p *pair) isFailed() bool {
 	}
 }
 
-// send() queues a message on one of the links.
+// send queues a message on one of the links.
 func (p *pair) send(bulk bool, e wire.Envelope, metrics *Metrics) error {
 	k := p.control
 	if bulk {
@@ -77,7 +77,7 @@ func (p *pair) send(bulk bool, e wire.Envelope, metrics *Metrics) error {
 	return err
 }
 
-// run() runs a launched pair until it ends. It first waits for the end of the previous pair, so that LinkDown for the previous
+// run runs a launched pair until it ends. It first waits for the end of the previous pair, so that LinkDown for the previous
 // pair comes before LinkUp for this one.
 func (l *Links) run(b *broker, p *pair) {
 	<-p.before

@@ -17,7 +17,7 @@ const frameOverhead = 64
 // maxSpareHeads is the maximum memory that a queue reuses for the heads of later frames, in bytes.
 const maxSpareHeads = 1 << 20
 
-// The type queue has the messages that wait to be written to one link. A frame has a head and, for some kinds of messages, a
+// queue has the messages that wait to be written to one link. A frame has a head and, for some kinds of messages, a
 // payload. The sender encodes the head directly into the batch queue.filling, and does not copy the payload. The writer
 // takes that whole batch and leaves an empty one.
 type queue struct {
@@ -33,7 +33,7 @@ type queue struct {
 	closed  bool
 }
 
-// The type batch has the encoded frames that the writer takes together, in the order of Send. It is not a record batch.
+// batch has the encoded frames that the writer takes together, in the order of Send. It is not a record batch.
 type batch struct {
 	heads  []byte // heads of all frames, without gaps
 	frames []frame
@@ -50,7 +50,7 @@ func newQueue(limit, maxFrame int) *queue {
 	return &queue{limit: limit, maxFrame: maxFrame, wake: make(chan struct{}, 1), filling: new(batch), spare: new(batch)}
 }
 
-// put() queues a message and takes ownership of its buffer, unless it returns an error. An empty queue also accepts a
+// put queues a message and takes ownership of its buffer, unless it returns an error. An empty queue also accepts a
 // message larger than queue.limit. For a message above queue.maxFrame, put returns ErrTooLarge even if the queue is full:
 // after ErrFull, the sender would wait for room in vain.
 func (q *queue) put(e wire.Envelope) error {
@@ -85,7 +85,7 @@ func (q *queue) put(e wire.Envelope) error {
 	return nil
 }
 
-// take() returns the queued frames, or nil. The caller writes the batch, and then passes it to recycle().
+// take returns the queued frames, or nil. The caller writes the batch, and then passes it to recycle.
 func (q *queue) take() *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,7 +97,7 @@ func (q *queue) take() *batch {
 	return b
 }
 
-// recycle() reuses a batch whose frames are written.
+// recycle reuses a batch whose frames are written.
 func (q *queue) recycle(b *batch) {
 	clear(b.frames)
 	b.frames, b.heads = b.frames[:0], b.heads[:0]
@@ -109,7 +109,7 @@ func (q *queue) recycle(b *batch) {
 	q.spare = b
 }
 
-// written() subtracts written bytes from the queue. It returns true if LinkRoom must be called.
+// written subtracts written bytes from the queue. It returns true if LinkRoom must be called.
 func (q *queue) written(bytes int) (room bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -121,14 +121,14 @@ func (q *queue) written(bytes int) (room bool) {
 	return true
 }
 
-// close() makes put() return ErrDown. The queued messages stay in the queue until drop() removes them.
+// close makes put return ErrDown. The queued messages stay in the queue until drop removes them.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
 }
 
-// drop() removes all queued messages and releases their buffers.
+// drop removes all queued messages and releases their buffers.
 func (q *queue) drop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 // rawPeer is a pair of connections to a testBroker. The test itself sends and reads all messages on them.
 type rawPeer struct{ control, bulk *conn }
 
-// approach() opens two connections and sends a greeting on both.
+// approach opens two connections and sends a greeting on both.
 func (n *testBroker) approach(t *testing.T, greeting wire.LinkGreeting) *rawPeer {
 	t.Helper()
 	var s rawPeer
@@ -46,7 +46,7 @@ func (n *testBroker) approach(t *testing.T, greeting wire.LinkGreeting) *rawPeer
 	return &s
 }
 
-// welcome() reads the answers on both connections, which must be the same.
+// welcome reads the answers on both connections, which must be the same.
 func (s *rawPeer) welcome(t *testing.T) wire.LinkWelcome {
 	t.Helper()
 	var answers [2]wire.LinkWelcome
@@ -65,7 +65,7 @@ func (n *testBroker) greetingFrom(self Identity) wire.LinkGreeting {
 	return wire.LinkGreeting{MinProtocol: 1, MaxProtocol: 1, From: wire.LinkEnd(self), To: n.self.Broker, Nonce: newNonce()}
 }
 
-// link() completes the handshake with a broker, and fails the test if the broker refuses it.
+// link completes the handshake with a broker, and fails the test if the broker refuses it.
 func (n *testBroker) link(t *testing.T, greeting wire.LinkGreeting) *rawPeer {
 	t.Helper()
 	s := n.approach(t, greeting)
@@ -304,7 +304,7 @@ func TestIncompletePairsOfLinksDoNotBlockOtherBrokers(t *testing.T) {
 	n.wait(t, "up")
 }
 
-// The type panicky is a handler that panics for messages to the actor "bug".
+// panicky is a handler that panics for messages to the actor "bug".
 type panicky struct{ *recorder }
 
 func (p panicky) Deliver(from Identity, e wire.Envelope) {

@@ -32,7 +32,7 @@ var knownReasons = map[string]bool{
 	reasonClosed: true,
 }
 
-// The type refusal is the reason why a handshake between two brokers was refused.
+// refusal is the reason why a handshake between two brokers was refused.
 type refusal struct {
 	reason, sentence string
 	theirs           bool // the other broker has refused
@@ -60,7 +60,7 @@ func (r *refusal) Error() string {
 	return "refused: " + r.sentence
 }
 
-// message() returns the refusal as a message to the other broker. The message is empty if r is nil.
+// message returns the refusal as a message to the other broker. The message is empty if r is nil.
 func (r *refusal) message() wire.LinkRefusal {
 	if r == nil {
 		return wire.LinkRefusal{}
@@ -68,7 +68,7 @@ func (r *refusal) message() wire.LinkRefusal {
 	return wire.LinkRefusal{Reason: r.reason, Sentence: r.sentence}
 }
 
-// refused() counts a refusal, and logs it if it was not logged before. If both brokers dial at the same time, one of the two
+// refused counts a refusal, and logs it if it was not logged before. If both brokers dial at the same time, one of the two
 // pairs of links is always refused. This is normal and logged only at the debug level.
 func (l *Links) refused(b wire.BrokerID, address string, err error) {
 	r := asRefusal(err)
@@ -117,7 +117,7 @@ type onceSet struct {
 // maxLogged limits the size of a onceSet.
 const maxLogged = 1024
 
-// first() reports whether the log message was not written before, and adds it to the set.
+// first reports whether the log message was not written before, and adds it to the set.
 func (s *onceSet) first(k logKey) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,7 +131,7 @@ func (s *onceSet) first(k logKey) bool {
 	return true
 }
 
-// forget() removes the log messages about a broker from the set. It is called when the broker is linked, so that later problems
+// forget removes the log messages about a broker from the set. It is called when the broker is linked, so that later problems
 // are logged again.
 func (s *onceSet) forget(b wire.BrokerID) {
 	s.mu.Lock()

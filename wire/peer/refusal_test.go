@@ -164,7 +164,7 @@ func TestBrokerThatLostItsLinksGetsNewLinksImmediately(t *testing.T) {
 	}
 }
 
-// answerer() starts a listener for the two connections of a dialling broker. It answers the greeting on each connection with
+// answerer starts a listener for the two connections of a dialling broker. It answers the greeting on each connection with
 // the given function, and returns the address of the listener and the confirmations that the broker sends.
 func answerer(t *testing.T, answer func(greeting wire.LinkGreeting, bulk bool) wire.LinkWelcome) (address string, confirms chan wire.LinkConfirm) {
 	t.Helper()

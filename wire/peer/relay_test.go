@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type relay forwards connections between two brokers. It can drop all bytes in one direction while the connections
+// relay forwards connections between two brokers. It can drop all bytes in one direction while the connections
 // stay open.
 type relay struct {
 	listener net.Listener
@@ -97,7 +97,7 @@ func TestOneWayLossEndsLinksAtBothBrokers(t *testing.T) {
 	}
 }
 
-// The type scripted is a connection that returns the given bytes and drops all writes.
+// scripted is a connection that returns the given bytes and drops all writes.
 type scripted struct {
 	net.Conn
 	script io.Reader

@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type authority signs certificates for brokers.
+// authority signs certificates for brokers.
 type authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -55,7 +55,7 @@ func sign(t *testing.T, template, parent *x509.Certificate, by *ecdsa.PrivateKey
 	return key, certificate
 }
 
-// config() returns the configuration of a broker with a new certificate. The broker trusts all certificates of the
+// config returns the configuration of a broker with a new certificate. The broker trusts all certificates of the
 // authority.
 func (a *authority) config(t *testing.T) *tls.Config {
 	t.Helper()

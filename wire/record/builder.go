@@ -85,7 +85,7 @@ func (b *Builder) Finish(producer wire.ProducerID, epoch wire.ProducerEpoch, seq
 	return b.compressed
 }
 
-// encode() returns a whole batch with header h. It compresses the records with the codec in h, and sets length and CRC. The
+// encode returns a whole batch with header h. It compresses the records with the codec in h, and sets length and CRC. The
 // slice dst must be empty; the batch reuses its memory.
 func encode(dst []byte, h *Header, level int, records []byte) []byte {
 	dst = compress(h.append(dst), h.Codec(), level, records)

@@ -260,7 +260,7 @@ func (w *walk) batchTimestamps(h *Header) error {
 	return nil
 }
 
-// verdict() returns the invalid records as an error, or nil.
+// verdict returns the invalid records as an error, or nil.
 func (w *walk) verdict() error {
 	switch {
 	case w.badTimestamp:
@@ -271,7 +271,7 @@ func (w *walk) verdict() error {
 	return nil
 }
 
-// checked() sets the timestamps of an accepted batch and returns it.
+// checked sets the timestamps of an accepted batch and returns it.
 func checked(batch []byte, rewritten bool, w *walk, logAppendTime bool, nowMillis int64) Checked {
 	switch {
 	case logAppendTime:

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// changed() returns a copy of a batch with a changed header and a valid CRC.
+// changed returns a copy of a batch with a changed header and a valid CRC.
 func changed(batch []byte, change func(*Header)) []byte {
 	h, err := ParseHeader(batch)
 	if err != nil {
@@ -23,7 +23,7 @@ func changed(batch []byte, change func(*Header)) []byte {
 	return b
 }
 
-// holding() returns an uncompressed batch with the given bytes as records. Its header has the record count n.
+// holding returns an uncompressed batch with the given bytes as records. Its header has the record count n.
 func holding(n int32, records []byte) []byte {
 	h := Header{
 		Magic: Magic, LastOffsetDelta: n - 1, BaseTimestamp: now, MaxTimestamp: now,

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// sent() returns record i of the batches in testdata, which have 20 records each. Java (kafka-clients 4.0.0) and franz-go (1.22.2)
+// sent returns record i of the batches in testdata, which have 20 records each. Java (kafka-clients 4.0.0) and franz-go (1.22.2)
 // wrote these records. The batches of librdkafka (2.0.2, with kcat) differ: all their records have the same key and the same two
 // headers.
 func sent(i int) Record {

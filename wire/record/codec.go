@@ -73,7 +73,7 @@ func (c Codec) Levels() (lowest, highest int, ok bool) {
 	}
 }
 
-// compress() compresses src and appends the result to dst.
+// compress compresses src and appends the result to dst.
 func compress(dst []byte, codec Codec, level int, src []byte) []byte {
 	if lowest, highest, ok := codec.Levels(); ok && level != 0 {
 		level = min(max(level, lowest), highest)
@@ -101,7 +101,7 @@ func DecompressedBytes(compressed, limit int) int64 {
 // as long runs of one byte.
 const bestRatio = 1032
 
-// decompress() returns the decompressed records in a buffer that the caller must release. If they have more bytes than
+// decompress returns the decompressed records in a buffer that the caller must release. If they have more bytes than
 // the limit, it returns ErrDecompressed. It allocates little memory even if the compressed data states a false size.
 func decompress(codec Codec, src []byte, limit int) (*wire.Buffer, error) {
 	limit = max(limit, 0)
@@ -122,7 +122,7 @@ func decompress(codec Codec, src []byte, limit int) (*wire.Buffer, error) {
 // firstRoom returns the first buffer for the decompression of src.
 func firstRoom(src []byte, limit int) *wire.Buffer { return room(4*len(src), limit) }
 
-// room() returns a buffer of n bytes, or a larger one if the pool returns more memory. The buffer's size never exceeds the
+// room returns a buffer of n bytes, or a larger one if the pool returns more memory. The buffer's size never exceeds the
 // limit.
 func room(n, limit int) *wire.Buffer {
 	b := wire.NewBuffer(min(n, limit))
@@ -130,7 +130,7 @@ func room(n, limit int) *wire.Buffer {
 	return b
 }
 
-// grow() copies the given number of used bytes from b to a larger buffer, and releases b. It returns ErrDecompressed if the size of b
+// grow copies the given number of used bytes from b to a larger buffer, and releases b. It returns ErrDecompressed if the size of b
 // has already reached the limit.
 func grow(b *wire.Buffer, used, limit int) (*wire.Buffer, error) {
 	size := len(b.Bytes)

@@ -134,7 +134,7 @@ func TestLZ4LibraryReadsFramesOfThisPackage(t *testing.T) {
 	}
 }
 
-// allocated() returns the number of bytes that f allocates with empty pools.
+// allocated returns the number of bytes that f allocates with empty pools.
 func allocated(f func()) int {
 	runtime.GC()
 	runtime.GC() // a sync.Pool keeps its objects until the second collection

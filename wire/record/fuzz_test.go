@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// seeds() returns batches of real clients and of Builder, and invalid ones.
+// seeds returns batches of real clients and of Builder, and invalid ones.
 func seeds(f *testing.F) [][]byte {
 	f.Helper()
 	files, err := filepath.Glob("testdata/*.batch")
@@ -33,7 +33,7 @@ func seeds(f *testing.F) [][]byte {
 	return append(all, nil, make([]byte, HeaderBytes), bytes.Repeat([]byte{0xff}, 100))
 }
 
-// repaired() returns a copy of b with a valid format, length and checksum, so that a fuzzer also reaches the records.
+// repaired returns a copy of b with a valid format, length and checksum, so that a fuzzer also reaches the records.
 func repaired(b []byte) []byte {
 	b = bytes.Clone(b)
 	if len(b) >= HeaderBytes {

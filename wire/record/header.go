@@ -159,7 +159,7 @@ func ParseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// append() appends the encoded header to b.
+// append appends the encoded header to b.
 func (h *Header) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(h.BaseOffset))
 	b = binary.BigEndian.AppendUint32(b, uint32(h.Length))

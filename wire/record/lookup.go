@@ -34,9 +34,9 @@ func MaxTimestampRecord(batch []byte, from wire.Offset, maxDecompressed int) (Ti
 	})
 }
 
-// search() returns the best record among the records with at least the given offset. For each of them it calls judge() with
+// search returns the best record among the records with at least the given offset. For each of them it calls judge with
 // the best record so far and the timestamp of the new one. As long as there is no best record, best.Timestamp is NoTimestamp.
-// judge() returns whether the new record is better, and whether the search can end.
+// judge returns whether the new record is better, and whether the search can end.
 func search(
 	batch []byte, from wire.Offset, maxDecompressed int, judge func(best *TimestampOffset, timestamp int64) (better, enough bool),
 ) (TimestampOffset, bool, error) {
@@ -70,8 +70,8 @@ func search(
 	}
 }
 
-// timestamps() returns an iterator over the records of a batch. After the last record, next() returns io.EOF. The caller must
-// call done() after the search.
+// timestamps returns an iterator over the records of a batch. After the last record, next returns io.EOF. The caller must
+// call done after the search.
 func timestamps(h *Header, batch []byte, maxDecompressed int) (next func() (TimestampOffset, error), done func(), err error) {
 	if h.Codec() != None {
 		s, err := openStream(h.Codec(), batch[HeaderBytes:], maxDecompressed)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// timed() returns a batch with base offset 100 and the given timestamps.
+// timed returns a batch with base offset 100 and the given timestamps.
 func timed(codec Codec, timestamps ...int64) []byte {
 	var b Builder
 	b.Reset(codec, 0, false)
@@ -96,7 +96,7 @@ func TestLookupInCompressedBatchRefusesInvalidRecordLength(t *testing.T) {
 	}
 }
 
-// zeros() returns a compressed batch. The value of each record consists of zeros and has the given size. The timestamps repeat after
+// zeros returns a compressed batch. The value of each record consists of zeros and has the given size. The timestamps repeat after
 // 20 records.
 func zeros(codec Codec, records, size int) []byte {
 	var b Builder

@@ -132,7 +132,7 @@ func parseLZ4Header(b []byte) (frame lz4Frame, rest []byte, ok bool) {
 	}, b[size:], true
 }
 
-// decode() decompresses a block and appends it to the first n bytes of b. It returns the buffer, which may be a larger one, and
+// decode decompresses a block and appends it to the first n bytes of b. It returns the buffer, which may be a larger one, and
 // the new n. After an error, the buffer is released.
 func (f lz4Frame) decode(b *wire.Buffer, n int, block []byte, stored bool, limit int) (*wire.Buffer, int, error) {
 	// "most" is the largest possible size of the decompressed block. The decoder returns the same error for a corrupt block and for

@@ -158,7 +158,7 @@ func slowWalk(h *Header, b []byte) (maxTimestamp int64, ok bool) {
 	return maxTimestamp, len(b) == 0
 }
 
-// agree() fails the test unless walk, slowWalk and Reader agree whether the records of a batch are valid. If they are valid, kmsg must
+// agree fails the test unless walk, slowWalk and Reader agree whether the records of a batch are valid. If they are valid, kmsg must
 // be able to read them.
 func agree(t interface {
 	Helper()

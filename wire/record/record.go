@@ -131,7 +131,7 @@ func (r *Reader) Next(rec *Record) bool {
 	return true
 }
 
-// parse() decodes the record b, which has exactly the bytes after the record's length field.
+// parse decodes the record b, which has exactly the bytes after the record's length field.
 func (rec *Record) parse(b []byte) (timestampDelta int64, offsetDelta int32, ok bool) {
 	if len(b) == 0 {
 		return 0, 0, false
@@ -187,7 +187,7 @@ func (rec *Record) parseHeaders(b []byte, at, count int) int {
 	return at
 }
 
-// nullable() reads a length and that many bytes. A length of -1 means null.
+// nullable reads a length and that many bytes. A length of -1 means null.
 //
 // Kafka: reads every negative length as null. Troupe rejects a length below -1, which no client writes.
 func nullable(b []byte, at int) ([]byte, int) {

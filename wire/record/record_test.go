@@ -19,14 +19,14 @@ var defaultLimits = &wire.RecordLimits{
 	MaxBatchBytes: 1 << 20, TimestampBefore: -1, TimestampAfter: time.Hour, Compression: "producer",
 }
 
-// with() returns a changed copy of defaultLimits.
+// with returns a changed copy of defaultLimits.
 func with(change func(*wire.RecordLimits)) *wire.RecordLimits {
 	limits := *defaultLimits
 	change(&limits)
 	return &limits
 }
 
-// produced() returns a batch of n records with the keys key-0, key-1, ... The constant "now" is the timestamp of the
+// produced returns a batch of n records with the keys key-0, key-1, ... The constant "now" is the timestamp of the
 // first record. The timestamp grows by one millisecond from record to record.
 func produced(codec Codec, n int) []byte {
 	var b Builder
@@ -37,7 +37,7 @@ func produced(codec Codec, n int) []byte {
 	return bytes.Clone(b.Finish(7, 1, 5))
 }
 
-// all() returns copies of the records in a batch.
+// all returns copies of the records in a batch.
 func all(t testing.TB, batch []byte) []Record {
 	t.Helper()
 	var records []Record

@@ -22,7 +22,7 @@ func rewriteSource(codec Codec, n int) []byte {
 	return batch
 }
 
-// rewrite() returns a copy of the batch with only the records at the given positions.
+// rewrite returns a copy of the batch with only the records at the given positions.
 func rewrite(t *testing.T, batch []byte, horizon int64, keep ...int) []byte {
 	t.Helper()
 	var r Reader

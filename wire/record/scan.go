@@ -28,10 +28,10 @@ func (e *ScanError) Error() string {
 // Unwrap makes errors.Is(err, ErrCRC) work.
 func (e *ScanError) Unwrap() error { return e.Reason }
 
-// Scan calls fn() for each batch in r between two positions. If verify is true, it verifies the checksums. Otherwise it
+// Scan calls fn for each batch in r between two positions. If verify is true, it verifies the checksums. Otherwise it
 // reads only the headers. It keeps only a small part of the file in memory.
 //
-// validEnd is the end of the valid batches. If an invalid batch follows, Scan returns a *ScanError. If fn() returns an error or
+// validEnd is the end of the valid batches. If an invalid batch follows, Scan returns a *ScanError. If fn returns an error or
 // the file cannot be read, Scan returns that error. In this case, validEnd is the start of the batch at which the error occurred.
 func Scan(r io.ReaderAt, from, to int64, verify bool, fn func(position int64, h Header) error) (validEnd int64, err error) {
 	window := scanHeadersWindow
@@ -53,10 +53,10 @@ func Scan(r io.ReaderAt, from, to int64, verify bool, fn func(position int64, h 
 	return max(from, to), nil
 }
 
-// Find returns the first valid batch between two positions for which accept() returns true. It returns false if there is no
+// Find returns the first valid batch between two positions for which accept returns true. It returns false if there is no
 // such batch. After a ScanError, callers use Find to see whether valid batches follow the invalid one.
 //
-// Find tries every position in this range, also inside records, whose bytes may look like a batch. So accept() should
+// Find tries every position in this range, also inside records, whose bytes may look like a batch. So accept should
 // refuse impossible headers, for example if the offset is too low.
 func Find(r io.ReaderAt, from, to int64, accept func(Header) bool) (position int64, h Header, found bool, err error) {
 	s := newScanner(r, to, scanWindow)
@@ -84,7 +84,7 @@ func Find(r io.ReaderAt, from, to int64, accept func(Header) bool) (position int
 	return 0, Header{}, false, nil
 }
 
-// The type scanner reads a file through a buffer.
+// scanner reads a file through a buffer.
 type scanner struct {
 	r      io.ReaderAt
 	to     int64
@@ -99,7 +99,7 @@ func newScanner(r io.ReaderAt, to int64, window int) *scanner {
 
 func (s *scanner) close() { s.buffer.Release() }
 
-// view() returns the n bytes from a position on. They must not extend beyond s.to, and must fit into the buffer.
+// view returns the n bytes from a position on. They must not extend beyond s.to, and must fit into the buffer.
 func (s *scanner) view(at int64, n int) ([]byte, error) {
 	if at < s.start || at+int64(n) > s.start+int64(len(s.held)) {
 		want := int(min(int64(len(s.buffer.Bytes)), s.to-at))
@@ -145,7 +145,7 @@ func (s *scanner) batch(at int64, verify bool) (Header, error) {
 	return h, nil
 }
 
-// verify() reads a whole batch, in pieces, and reports whether its checksum is right.
+// verify reads a whole batch, in pieces, and reports whether its checksum is right.
 func (s *scanner) verify(at int64, h *Header) (bool, error) {
 	sum := uint32(0)
 	end := at + int64(h.Size())

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// segment() returns a file of batches with the given numbers of records, and the position of each batch. The batches have
+// segment returns a file of batches with the given numbers of records, and the position of each batch. The batches have
 // different compression codecs.
 func segment(counts ...int) (file []byte, positions []int64) {
 	next := wire.Offset(0)
@@ -23,7 +23,7 @@ func segment(counts ...int) (file []byte, positions []int64) {
 	return file, positions
 }
 
-// scanned() returns the positions of all batches that Scan finds.
+// scanned returns the positions of all batches that Scan finds.
 func scanned(file []byte, verify bool) (positions []int64, end int64, err error) {
 	end, err = Scan(bytes.NewReader(file), 0, int64(len(file)), verify, func(at int64, _ Header) error {
 		positions = append(positions, at)
@@ -96,7 +96,7 @@ func TestScanReturnsCauseForInvalidBatch(t *testing.T) {
 	}
 }
 
-// The type faulty is a file with a read error. It also counts its reads.
+// faulty is a file with a read error. It also counts its reads.
 type faulty struct {
 	io.ReaderAt
 	failAt  int64 // position of the first byte that cannot be read; 0 if all bytes can be read

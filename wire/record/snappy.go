@@ -64,7 +64,7 @@ func decompressSnappy(src []byte, limit int) (*wire.Buffer, error) {
 	return decodeSnappy(src, total, xerialBlock)
 }
 
-// decodeSnappy decompresses all blocks of src, which next() splits off one by one. The parameter "total" is the size of all blocks after
+// decodeSnappy decompresses all blocks of src, which next splits off one by one. The parameter "total" is the size of all blocks after
 // decompression.
 func decodeSnappy(src []byte, total int, next func([]byte) (block, rest []byte, ok bool)) (*wire.Buffer, error) {
 	b := wire.NewBuffer(total)

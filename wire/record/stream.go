@@ -29,7 +29,7 @@ var (
 	wideStream  sync.Mutex // locked while a stream is decompressed as a whole, because its window is above zstdStreamWindow
 )
 
-// The type stream decompresses records in pieces, since a batch of one megabyte may have hundreds of megabytes of
+// stream decompresses records in pieces, since a batch of one megabyte may have hundreds of megabytes of
 // records. Only one decompressed block or window is in memory.
 type stream struct {
 	records *bufio.Reader
@@ -44,7 +44,7 @@ var longStreams = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))
 
 const shortBytes = 4 << 20
 
-// end() closes the stream and frees its slot in longStreams, if it has one.
+// end closes the stream and frees its slot in longStreams, if it has one.
 func (s *stream) end() {
 	if s.long {
 		<-longStreams
@@ -52,7 +52,7 @@ func (s *stream) end() {
 	s.close()
 }
 
-// openStream opens the records of a compressed batch. The caller must call end(), unless openStream returns an error.
+// openStream opens the records of a compressed batch. The caller must call end, unless openStream returns an error.
 func openStream(codec Codec, src []byte, limit int) (stream, error) {
 	none := func() {}
 	switch codec {
@@ -112,7 +112,7 @@ func openZstdStream(src []byte, limit int) (stream, error) {
 	}}, nil
 }
 
-// The type blocks reads compressed blocks, with one decompressed block in memory.
+// blocks reads compressed blocks, with one decompressed block in memory.
 type blocks struct {
 	next func() ([]byte, error) // decompresses the next block into the memory of the previous one; returns io.EOF after the last block
 	left []byte                 // rest of the present block
@@ -195,7 +195,7 @@ func lz4Blocks(src []byte) (next func() ([]byte, error), done func(), err error)
 	}, memory.Release, nil
 }
 
-// next() splits the next block off a frame. The block is nil at the end of the frame.
+// next splits the next block off a frame. The block is nil at the end of the frame.
 func (f lz4Frame) next(src []byte) (block []byte, stored bool, rest []byte, ok bool) {
 	if len(src) < 4 {
 		return nil, false, nil, false
@@ -220,7 +220,7 @@ func (f lz4Frame) next(src []byte) (block []byte, stored bool, rest []byte, ok b
 	return block, stored, src, true
 }
 
-// timestamp() reads the timestamp and offset of the next record, and skips its other fields. It also subtracts the size of
+// timestamp reads the timestamp and offset of the next record, and skips its other fields. It also subtracts the size of
 // the record from *budget, the number of bytes that all remaining records may have together.
 func (s *stream) timestamp(h *Header, budget *int) (TimestampOffset, error) {
 	b, err := s.records.Peek(maxVarint32)

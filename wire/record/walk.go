@@ -5,9 +5,9 @@ import (
 	"math"
 )
 
-// The type walk validates the uncompressed records of a produced batch without decoding them. The broker does no other
+// walk validates the uncompressed records of a produced batch without decoding them. The broker does no other
 // work for each record, so the speed of this type decides how fast the broker accepts records. Therefore its methods
-// decode most short varints themselves, since uvarint() is slower.
+// decode most short varints themselves, since uvarint is slower.
 type walk struct {
 	count         int32
 	baseTimestamp int64
@@ -32,7 +32,7 @@ func newWalk(h *Header) walk {
 	}
 }
 
-// records() validates b, which must have exactly w.count records with consecutive offsets.
+// records validates b, which must have exactly w.count records with consecutive offsets.
 func (w *walk) records(b []byte) error {
 	at := 0
 	for n := int32(0); ; n++ {
@@ -57,9 +57,9 @@ func (w *walk) records(b []byte) error {
 	return nil
 }
 
-// ordinary() validates the records from record n on, which begins at b[at], as long as they are valid and ordinary. An ordinary record has
+// ordinary validates the records from record n on, which begins at b[at], as long as they are valid and ordinary. An ordinary record has
 // no headers, and its varints have at most two bytes. ordinary returns the position and the number of the first other record. It only
-// saves time: record() accepts the same records.
+// saves time: record accepts the same records.
 func (w *walk) ordinary(b []byte, at int, n int32) (int, int32) {
 	const prefixBytes = 16 // enough for all fields before the key
 	latest := w.maxTimestamp
@@ -105,7 +105,7 @@ func shortVarint(b []byte, at int) (value, next int) {
 
 func malformed(n int32) error { return fmt.Errorf("record %d: %w", n, ErrRecord) }
 
-// record() validates record n. b has exactly the bytes after the record's length field, and at least minRecordBytes-1 of
+// record validates record n. b has exactly the bytes after the record's length field, and at least minRecordBytes-1 of
 // them.
 func (w *walk) record(b []byte, n int32) bool {
 	at := 1 // after the attributes, which format 2 does not use
@@ -148,7 +148,7 @@ func (w *walk) record(b []byte, n int32) bool {
 	return skipHeaders(b, at)
 }
 
-// offset() checks that the varint at b[at:] is n. It returns the position after it, or -1.
+// offset checks that the varint at b[at:] is n. It returns the position after it, or -1.
 func (w *walk) offset(b []byte, at int, n int32) int {
 	u := uint32(n) << 1
 	switch {
@@ -168,7 +168,7 @@ func (w *walk) offset(b []byte, at int, n int32) int {
 	return at
 }
 
-// skip() skips a length and that many bytes. It returns the position after them, or -1.
+// skip skips a length and that many bytes. It returns the position after them, or -1.
 func skip(b []byte, at int) (next int, null bool) {
 	var size int32
 	if at+1 < len(b) && b[at+1] < 0x80 && b[at] >= 0x80 {

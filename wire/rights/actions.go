@@ -40,7 +40,7 @@ func (a *Action) String() string {
 	return text
 }
 
-// The type logging says which of the allowed requests are in the audit log. The audit log always has the refused requests.
+// logging says which of the allowed requests are in the audit log. The audit log always has the refused requests.
 type logging int8
 
 const (

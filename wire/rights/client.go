@@ -112,7 +112,7 @@ func (c Client) check(r wire.Resource) error {
 // Refused adds a refusal to the audit log. It is for operations that the broker refuses for a reason other than a missing permission.
 func (c Client) Refused(r wire.Resource) { c.Log.refused(&c, nil, r) }
 
-// refusal() returns the error for a client that may not carry out the action on a resource. The parameter "name" appears in
+// refusal returns the error for a client that may not carry out the action on a resource. The parameter "name" appears in
 // the text of the error, so it must contain only what the client may know.
 func (c Client) refusal(t wire.ResourceType, name string) error {
 	return wire.Errorf(refusals[t], "%s has no permission for %s on %s: add an ACL that allows it", c.Caller.Principal, c.Action.on(t), name)
@@ -149,7 +149,7 @@ func (c Client) Operations(r wire.Resource) wire.OperationSet {
 	return r.Type.Operations()
 }
 
-// The variable "refusals" has the authorization error for each type of resource.
+// refusals has the authorization error for each type of resource.
 var refusals = map[wire.ResourceType]wire.ErrorCode{
 	wire.ResourceTopic:           wire.TopicAuthorizationFailed,
 	wire.ResourceGroup:           wire.GroupAuthorizationFailed,
@@ -157,7 +157,7 @@ var refusals = map[wire.ResourceType]wire.ErrorCode{
 	wire.ResourceCluster:         wire.ClusterAuthorizationFailed,
 }
 
-// on() returns the operation that the action needs on resources of a type, or 0.
+// on returns the operation that the action needs on resources of a type, or 0.
 func (a *Action) on(t wire.ResourceType) wire.Operation {
 	switch t {
 	case wire.ResourceTopic:

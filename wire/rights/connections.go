@@ -19,7 +19,7 @@ type Connections struct {
 }
 
 // Connection remembers who a client is, and what the client has done since it connected. It has at most maxRemembered resources,
-// with the operations that the client has used on each. add() is called for each resource that a request names. A call takes only
+// with the operations that the client has used on each. add is called for each resource that a request names. A call takes only
 // a few nanoseconds if the client repeats the same operations.
 type Connection struct {
 	number int64
@@ -121,7 +121,7 @@ func listedBytes(c *wire.ClientConnection) int {
 	return size
 }
 
-// describe() returns the description of a connection, or false if the client is not known yet.
+// describe returns the description of a connection, or false if the client is not known yet.
 func (c *Connection) describe() (wire.ClientConnection, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,10 +154,10 @@ func (c *Connection) SetSoftware(name, version string) {
 	c.about.Software, c.about.Version = shortened(name), shortened(version)
 }
 
-// shortened() returns a copy of the beginning of a text from a client.
+// shortened returns a copy of the beginning of a text from a client.
 func shortened(text string) string { return strings.Clone(text[:min(len(text), maxNameBytes)]) }
 
-// add() remembers that the client has carried out, or wants to carry out, an action on a resource. Any goroutine may call
+// add remembers that the client has carried out, or wants to carry out, an action on a resource. Any goroutine may call
 // it.
 func (c *Connection) add(a *Action, r wire.Resource) {
 	if c == nil {
@@ -179,8 +179,8 @@ func (c *Connection) add(a *Action, r wire.Resource) {
 	}
 }
 
-// repeats() reports whether the client's latest use of a topic by id had the same action and topic. Then there is nothing new
-// to remember. repeats() also returns true if c is nil. It is called for each fetch, so it must not allocate memory.
+// repeats reports whether the client's latest use of a topic by id had the same action and topic. Then there is nothing new
+// to remember. repeats also returns true if c is nil. It is called for each fetch, so it must not allocate memory.
 func (c *Connection) repeats(a *Action, topic wire.TopicID) bool {
 	if c == nil {
 		return true
@@ -189,7 +189,7 @@ func (c *Connection) repeats(a *Action, topic wire.TopicID) bool {
 	return latest != nil && *latest == useByID{a, topic}
 }
 
-// is() reports whether u is the resource r, and has the operation o already.
+// is reports whether u is the resource r, and has the operation o already.
 func (u *usedResource) is(o wire.Operation, r wire.Resource) bool {
 	return u != nil && u.Resource == r && wire.OperationSet(u.operations.Load()).Has(o)
 }

@@ -10,7 +10,7 @@ import (
 // askGroup sends a request to the coordinator of its group.
 type askGroup func(context.Context, wire.GroupRequest) (wire.GroupReply, error)
 
-// AskGroup calls ask() to send the allowed part of a request to the coordinator of the group. In the reply, each forbidden topic that
+// AskGroup calls ask to send the allowed part of a request to the coordinator of the group. In the reply, each forbidden topic that
 // the request names has an error. Other forbidden topics are left out. AskGroup returns an error if the whole request is forbidden.
 func (c Client) AskGroup(ctx context.Context, q wire.GroupRequest, ask askGroup) (wire.GroupReply, error) {
 	if c.View.Access() == nil {
@@ -256,7 +256,7 @@ func (c Client) ListGroups(l wire.GroupList) wire.GroupList {
 	return l
 }
 
-// only() returns the elements for which keep() returns true. It does not change the list, which may belong to an actor.
+// only returns the elements for which keep returns true. It does not change the list, which may belong to an actor.
 func only[T any](list []T, keep func(*T) bool) []T {
 	var kept []T
 	for i := range list {
@@ -267,8 +267,8 @@ func only[T any](list []T, keep func(*T) bool) []T {
 	return kept
 }
 
-// merge() returns the results for all elements of a request, in the order of the request. For an element with an error,
-// refused() returns the result. The parameter "results" has the results for all other elements. If this parameter is too short, merge
+// merge returns the results for all elements of a request, in the order of the request. For an element with an error,
+// refused returns the result. The parameter "results" has the results for all other elements. If this parameter is too short, merge
 // also returns too few results, so that the listener reports an error.
 func merge[T any](errs []error, results []T, refused func(i int, err error) T) []T {
 	all := make([]T, 0, len(errs))

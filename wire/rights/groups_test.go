@@ -24,7 +24,7 @@ func memberOf(action *Action) Client {
 	return Client{View: &view{access: &access.Policy{Rules: new(access.Rules).With(acl, group, id)}}, Caller: alice, Action: action}
 }
 
-// codes() returns the error codes of results.
+// codes returns the error codes of results.
 func codes(errs []error) (list []wire.ErrorCode) {
 	for _, err := range errs {
 		list = append(list, wire.Code(err))

@@ -21,7 +21,7 @@ type Log struct {
 	used Used // topics that the clients of all connections have used
 }
 
-// The type line is one line of the audit log: an operation that a client wanted to carry out.
+// line is one line of the audit log: an operation that a client wanted to carry out.
 type line struct {
 	allowed   bool
 	caller    wire.Caller
@@ -67,7 +67,7 @@ func (l *Log) write(one *line) {
 	}
 }
 
-// rule() returns why the operation was allowed or refused.
+// rule returns why the operation was allowed or refused.
 func (one *line) rule() wire.Explanation {
 	if one.access == nil {
 		return wire.Explanation{Allowed: one.allowed, Reason: wire.ByNoAuthorizer}
@@ -129,7 +129,7 @@ const (
 	maxConnectionUses = 256
 )
 
-// add() reports whether this is the first such use in the present minute. It stores only a limited number of uses. When there is no
+// add reports whether this is the first such use in the present minute. It stores only a limited number of uses. When there is no
 // room, it removes all stored uses. So it may return true twice for the same use in one minute.
 func (u *Used) add(key use, now time.Time, limit int) bool {
 	minute := now.Unix() / 60

@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type view is a cluster with a single topic.
+// view is a cluster with a single topic.
 type view struct {
 	wire.View
 
@@ -31,7 +31,7 @@ func (v *view) TopicByID(id wire.TopicID) (wire.Topic, bool) {
 	return wire.Topic{Name: "orders", ID: wire.TopicID{1}}, id == wire.TopicID{1}
 }
 
-// permitted() returns a cluster in which alice may carry out the operations on all topics whose names begin with ord.
+// permitted returns a cluster in which alice may carry out the operations on all topics whose names begin with ord.
 func permitted(operations ...wire.Operation) *view {
 	var acls []wire.ACL
 	for _, o := range operations {
@@ -46,7 +46,7 @@ var alice = &wire.Caller{Principal: "User:alice", Host: "10.0.0.1", Listener: "O
 
 func began(minute, second int) time.Time { return time.Unix(int64(60*minute+second), 0) }
 
-// linesOf calls run() with a new log, and returns the lines that were written to this log, without their times.
+// linesOf calls run with a new log, and returns the lines that were written to this log, without their times.
 func linesOf(t *testing.T, run func(l *Log)) (lines []map[string]any) {
 	t.Helper()
 	var out bytes.Buffer

@@ -88,8 +88,8 @@ func (c Client) CheckConfigs(r wire.ConfigResource) error {
 	}
 }
 
-// EachTopic carries out the allowed part of a request for partitions: it calls run() with the allowed elements. topic() returns
-// the topic of an element. refused() returns the result for a forbidden element.
+// EachTopic carries out the allowed part of a request for partitions: it calls run with the allowed elements. topic returns
+// the topic of an element. refused returns the result for a forbidden element.
 func EachTopic[T, R any](c Client, all []T, topic func(*T) wire.TopicID, run func([]T) []R, refused func(error) R) []R {
 	check := c.TopicIDs()
 	return some(c, all, func(one *T) error { return check(topic(one)) }, run, func(_ *T, err error) R { return refused(err) })
@@ -108,7 +108,7 @@ func (c Client) TopicIDs() func(wire.TopicID) error {
 	}
 }
 
-// some() calls run() with the elements of a request for which check() returns no error. For each forbidden element, refused()
+// some calls run with the elements of a request for which check returns no error. For each forbidden element, refused
 // returns the result.
 func some[T, R any](c Client, all []T, check func(*T) error, run func([]T) []R, refused func(*T, error) R) []R {
 	if c.View.Access() == nil {
@@ -125,7 +125,7 @@ func some[T, R any](c Client, all []T, check func(*T) error, run func([]T) []R, 
 	return merge(errs, results, func(i int, err error) R { return refused(&all[i], err) })
 }
 
-// allowedOf returns the elements for which check() returns no error, and the result of check() for each element.
+// allowedOf returns the elements for which check returns no error, and the result of check for each element.
 func allowedOf[T any](all []T, check func(*T) error) (allowed []T, errs []error) {
 	errs = make([]error, len(all))
 	for i := range all {

@@ -9,7 +9,7 @@ import (
 // askTransaction sends a request to the coordinator of its transactional id.
 type askTransaction func(context.Context, wire.TransactionRequest) (wire.TransactionReply, error)
 
-// AskTransaction checks that the client has the permissions for a request, and calls ask() to send the request. If the
+// AskTransaction checks that the client has the permissions for a request, and calls ask to send the request. If the
 // reply describes a transaction, AskTransaction removes the partitions of topics that the client may not see.
 func (c Client) AskTransaction(ctx context.Context, q wire.TransactionRequest, ask askTransaction) (wire.TransactionReply, error) {
 	if err := c.CheckTransaction(q.Transaction()); err != nil {

@@ -17,7 +17,7 @@ import (
 // Login is the client side of a mechanism, with the secrets of a user. Any number of connections can use it at the same time.
 type Login struct {
 	Mechanism string
-	// Start begins to authenticate a connection. The client sends the token, and calls next() with the broker's answer.
+	// Start begins to authenticate a connection. The client sends the token, and calls next with the broker's answer.
 	Start func(ctx context.Context) (token []byte, next Reply, err error)
 }
 
@@ -25,7 +25,7 @@ type Login struct {
 // token. If the returned Reply is nil, the client has authenticated, and there is no token to send.
 type Reply func(answer []byte) (token []byte, next Reply, err error)
 
-// done() is the Reply of mechanisms in which the client sends only one token. The broker's answer to that token is empty.
+// done is the Reply of mechanisms in which the client sends only one token. The broker's answer to that token is empty.
 func done([]byte) ([]byte, Reply, error) { return nil, nil, nil }
 
 // PlainLogin authenticates with PLAIN, which sends the password to the broker. The connection should be encrypted.
@@ -39,7 +39,7 @@ func PlainLogin(user string, password wire.Secret) Login {
 	}}
 }
 
-// BearerLogin authenticates with OAUTHBEARER. It calls token() for each connection.
+// BearerLogin authenticates with OAUTHBEARER. It calls token for each connection.
 func BearerLogin(token func(ctx context.Context) (wire.Secret, error)) Login {
 	return Login{OAuthBearer, func(ctx context.Context) ([]byte, Reply, error) {
 		secret, err := token(ctx)
@@ -95,7 +95,7 @@ func (p *saltedPassword) with(salt []byte, iterations int32) ([]byte, error) {
 	return salted, nil
 }
 
-// prove() returns the client's second message of SCRAM.
+// prove returns the client's second message of SCRAM.
 func (p *saltedPassword) prove(first clientFirst, answer string) ([]byte, Reply, error) {
 	m := p.m
 	server, ok := parseServerFirst(answer)

@@ -143,7 +143,7 @@ func digest(m wire.ScramMechanism, data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// sign() returns the HMAC of a text.
+// sign returns the HMAC of a text.
 func sign(m wire.ScramMechanism, key []byte, text string) []byte {
 	h := hmac.New(newHash(m), key)
 	h.Write([]byte(text))

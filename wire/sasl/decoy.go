@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// decoy() invents the credential of an unknown user, so that clients cannot find out which users exist. No password fits
+// decoy invents the credential of an unknown user, so that clients cannot find out which users exist. No password fits
 // this credential. The credential has as many iterations as the credentials of other users, and a salt of the same form. All brokers
 // invent the same credential for a name, since they compute it from the name and the secret of the cluster.
 func decoy(all wire.Credentials, m wire.ScramMechanism, user string) wire.ScramCredential {
@@ -33,7 +33,7 @@ func decoy(all wire.Credentials, m wire.ScramMechanism, user string) wire.ScramC
 	return c
 }
 
-// isNumber reports whether a salt looks like those that newSalt() makes: a number in base 36.
+// isNumber reports whether a salt looks like those that newSalt makes: a number in base 36.
 func isNumber(salt []byte) bool {
 	for _, b := range salt {
 		if (b < '0' || b > '9') && (b < 'a' || b > 'z') {

@@ -30,7 +30,7 @@ const (
 	maxKeys      = 100
 )
 
-// The type keys has the public keys of the issuer of tokens. The issuer publishes these keys at a URL, as a JSON Web Key Set
+// keys has the public keys of the issuer of tokens. The issuer publishes these keys at a URL, as a JSON Web Key Set
 // (RFC 7517). When a token arrives, the broker loads the keys again if its copy is old or lacks the token's key. If the request
 // fails, the old keys remain valid.
 type keys struct {
@@ -85,7 +85,7 @@ func checkKeysURL(text string) error {
 	return nil
 }
 
-// find() returns the keys that may have signed a token. A token without a key id may be signed with any key.
+// find returns the keys that may have signed a token. A token without a key id may be signed with any key.
 func (k *keys) find(ctx context.Context, id, algorithm string) ([]crypto.PublicKey, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -123,7 +123,7 @@ func (k *keys) matching(id, algorithm string) (found []crypto.PublicKey) {
 	return found
 }
 
-// load() begins to request the keys, unless a request is in progress or began a moment ago. So clients with invented key ids
+// load begins to request the keys, unless a request is in progress or began a moment ago. So clients with invented key ids
 // cause few requests. load returns a channel that is closed at the end of the request in progress, or nil.
 func (k *keys) load() <-chan struct{} {
 	if now := k.now(); k.loading == nil && now.Sub(k.tried) >= keysPause {
@@ -223,7 +223,7 @@ const (
 	maxRSABits = 8192
 )
 
-// public() returns the public key, or nil if it is malformed or of an unknown type.
+// public returns the public key, or nil if it is malformed or of an unknown type.
 func (k jsonKey) public() crypto.PublicKey {
 	switch k.Type {
 	case "RSA":

@@ -9,7 +9,7 @@ import (
 //
 //	n,,^Aauth=Bearer <token>^A[<name>=<value>^A]^A       ^A is a byte of value 1
 
-// authenticate() is the only step of OAUTHBEARER.
+// authenticate is the only step of OAUTHBEARER.
 //
 // Kafka: answers a wrong token with a JSON text, and the client gets the error only after it has confirmed this answer. Troupe sends the
 // error at once, and says what is wrong with the token.

@@ -9,7 +9,7 @@ import (
 // maxPasswordMessage is the maximum length of a message of PLAIN or SCRAM, in bytes.
 const maxPasswordMessage = 8 << 10
 
-// plain() is the only step of PLAIN (RFC 4616).
+// plain is the only step of PLAIN (RFC 4616).
 func (u *Users) plain(host string) step {
 	return func(ctx context.Context, token string) (result, error) {
 		authzid, user, password, ok := parsePlain(token)

@@ -14,7 +14,7 @@ import (
 // messages and iterations, and to prevent the library from normalizing passwords. It would also have to hide the library's errors, since they
 // contain parts of the client's messages.
 
-// scram() is the first step: it finds the credential of the user, and sends the salt.
+// scram is the first step: it finds the credential of the user, and sends the salt.
 func (u *Users) scram(m wire.ScramMechanism) step {
 	return func(_ context.Context, token string) (result, error) {
 		first, ok := parseClientFirst(token)

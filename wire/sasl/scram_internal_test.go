@@ -18,7 +18,7 @@ type transcript struct {
 	clientFirst, serverFirst, proof, outcome string
 }
 
-// The variable "transcripts" has messages of other SCRAM implementations. The first exchange is the example of RFC 7677. The others
+// transcripts has messages of other SCRAM implementations. The first exchange is the example of RFC 7677. The others
 // come from the Java classes of Apache Kafka 4.4.0. The second password shows that Kafka does not normalize passwords: SASLprep would
 // change its first four characters.
 var transcripts = []transcript{

@@ -18,13 +18,13 @@ import (
 // The proof shows that the client has the password. The signature shows that the server has the credential of the user. Both are
 // computed from the first three messages, without the proof itself.
 
-// The type attributes splits a message into its attributes, such as "r=abc".
+// attributes splits a message into its attributes, such as "r=abc".
 type attributes struct {
 	rest      string
 	malformed bool // an attribute was missing or empty
 }
 
-// next() returns the value of the next attribute, which must have a certain name.
+// next returns the value of the next attribute, which must have a certain name.
 func (a *attributes) next(name string) string {
 	var attribute string
 	attribute, a.rest, _ = strings.Cut(a.rest, ",")

@@ -115,10 +115,10 @@ type Identity struct {
 	Lifetime  time.Duration // time after which the client must authenticate again; 0 = never
 }
 
-// The type step handles one token of a client.
+// step handles one token of a client.
 type step func(ctx context.Context, token string) (result, error)
 
-// The type result has the answer to a token, and either the step for the next token or the user who has authenticated.
+// result has the answer to a token, and either the step for the next token or the user who has authenticated.
 type result struct {
 	answer string
 	next   step
@@ -160,7 +160,7 @@ func (x *Exchange) Next(ctx context.Context, token []byte) (answer []byte, id *I
 	return []byte(r.answer), id, nil
 }
 
-// shorter() returns the shorter of two durations, where 0 stands for no limit.
+// shorter returns the shorter of two durations, where 0 stands for no limit.
 func shorter(a, b time.Duration) time.Duration {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -187,7 +187,7 @@ func Reason(err error) string {
 	return err.Error()
 }
 
-// refuse() returns a Refusal. An empty reason is replaced by the text for the client.
+// refuse returns a Refusal. An empty reason is replaced by the text for the client.
 func refuse(reason, format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	if reason == "" {

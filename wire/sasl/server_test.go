@@ -19,7 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// logins() has a login with each mechanism that needs a password.
+// logins has a login with each mechanism that needs a password.
 func logins(user, password string) []sasl.Login {
 	secret := wire.NewSecret(password)
 	return []sasl.Login{

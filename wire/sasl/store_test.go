@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type store implements wire.Credentials for the users that a test adds.
+// store implements wire.Credentials for the users that a test adds.
 type store struct {
 	secret  string
 	example string // user whose credential is the model for the credentials that brokers invent for unknown users
@@ -27,7 +27,7 @@ func (s *store) Example(m wire.ScramMechanism) (wire.ScramCredential, bool) {
 
 func (s *store) Secret() []byte { return []byte(s.secret) }
 
-// add() gives a user a password for both mechanisms of SCRAM.
+// add gives a user a password for both mechanisms of SCRAM.
 func (s *store) add(t testing.TB, user, password string, iterations int32) {
 	t.Helper()
 	s.users[user] = map[wire.ScramMechanism]wire.ScramCredential{}
@@ -60,7 +60,7 @@ func newServer(t testing.TB, s *store) *sasl.Server {
 	return server
 }
 
-// start() begins an exchange.
+// start begins an exchange.
 func start(t testing.TB, s *sasl.Server, mechanism string) *sasl.Exchange {
 	t.Helper()
 	x, err := s.Start(mechanism, "192.0.2.1")

@@ -80,7 +80,7 @@ var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", 
 
 const maxHeaderBytes = 16 << 10 // of the header of a token, in base64
 
-// verify() returns the user whom a token names, and the remaining lifetime of the token. It decodes the claims only if the
+// verify returns the user whom a token names, and the remaining lifetime of the token. It decodes the claims only if the
 // signature is right, since decoded JSON can take 50 times as much memory as its text.
 func (t *Tokens) verify(ctx context.Context, token string) (user string, rest time.Duration, err error) {
 	head, parts, _ := strings.Cut(token, ".")

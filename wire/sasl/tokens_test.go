@@ -29,7 +29,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// The type issuer issues tokens, and serves its public keys at a local URL.
+// issuer issues tokens, and serves its public keys at a local URL.
 type issuer struct {
 	url      string
 	keys     atomic.Value // string: the answer to a request
@@ -72,7 +72,7 @@ func (i *issuer) publish(keys ...map[string]any) {
 	i.keys.Store(string(text))
 }
 
-// server() returns a Server that accepts the tokens of the issuer.
+// server returns a Server that accepts the tokens of the issuer.
 func (i *issuer) server(t testing.TB) *sasl.Server {
 	t.Helper()
 	config := sasl.DefaultTokensConfig()
@@ -88,7 +88,7 @@ func (i *issuer) server(t testing.TB) *sasl.Server {
 	return server
 }
 
-// claims() returns the claims of a valid token, with some of them changed. The value nil removes a claim.
+// claims returns the claims of a valid token, with some of them changed. The value nil removes a claim.
 func (i *issuer) claims(changes jwt.MapClaims) jwt.MapClaims {
 	c := jwt.MapClaims{
 		"iss": "https://login.example.com", "aud": []string{"other", "troupe"}, "sub": "alice",

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The type turns limits how many passwords are checked at once. Each check needs thousands of hashes, and clients that
+// turns limits how many passwords are checked at once. Each check needs thousands of hashes, and clients that
 // have not authenticated can ask for any number of checks. So:
 //   - Checks use at most a quarter of the CPU cores, but at least one core.
 //   - After a wrong password, the core does no checks for three times as long as the check took. So clients that guess
@@ -31,8 +31,8 @@ func newTurns(now func() time.Time) *turns {
 	return &turns{now: now, cores: max(1, runtime.GOMAXPROCS(0)/4), hosts: make(map[string][]chan struct{})}
 }
 
-// take() waits until the broker may check a password that a client on this host has sent. After the check, the caller
-// must call done(), and pass whether the password was right.
+// take waits until the broker may check a password that a client on this host has sent. After the check, the caller
+// must call done, and pass whether the password was right.
 func (t *turns) take(ctx context.Context, host string) (done func(right bool), err error) {
 	turn := make(chan struct{})
 	t.mu.Lock()
@@ -66,7 +66,7 @@ const (
 	maxRest = 100 * time.Millisecond
 )
 
-// begin() begins checks while there are cores for them. The caller has locked t.mu.
+// begin begins checks while there are cores for them. The caller has locked t.mu.
 func (t *turns) begin() {
 	for t.cores > 0 && len(t.order) > 0 {
 		last := len(t.order) - 1
@@ -79,7 +79,7 @@ func (t *turns) begin() {
 	}
 }
 
-// end() releases the CPU core on which a password from this host was checked.
+// end releases the CPU core on which a password from this host was checked.
 func (t *turns) end(host string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -92,7 +92,7 @@ func (t *turns) end(host string) {
 	t.begin()
 }
 
-// withdraw() removes a check that waits. It returns false if the check has begun.
+// withdraw removes a check that waits. It returns false if the check has begun.
 func (t *turns) withdraw(host string, turn chan struct{}) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -22,7 +22,7 @@ type Users struct {
 	salt        func(m wire.ScramMechanism, password string, salt []byte, iterations int32) ([]byte, error) // tests replace it
 }
 
-// NewUsers returns the users of the cluster. credentials() returns their credentials, or nil until the broker has the
+// NewUsers returns the users of the cluster. credentials returns their credentials, or nil until the broker has the
 // metadata of the cluster.
 func NewUsers(credentials func() wire.Credentials, now func() time.Time) *Users {
 	key := make([]byte, sha256.Size)
@@ -32,14 +32,14 @@ func NewUsers(credentials func() wire.Credentials, now func() time.Time) *Users 
 
 var errNoMetadata = errors.New("the broker does not have the credentials of the cluster yet")
 
-// The type account is a user with a credential for one mechanism of SCRAM.
+// account is a user with a credential for one mechanism of SCRAM.
 type account struct {
 	wire.ScramCredential
 	m     wire.ScramMechanism
 	known bool // false if the user has no credential for m; then ScramCredential is invented
 }
 
-// account() returns the credential of a user, or an invented one if the user has none. Both cases take the same time, so that
+// account returns the credential of a user, or an invented one if the user has none. Both cases take the same time, so that
 // clients cannot find out which users exist.
 func (u *Users) account(m wire.ScramMechanism, user string) (account, error) {
 	all := u.credentials()

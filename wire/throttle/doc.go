@@ -6,5 +6,5 @@
 //	other connections that ───────┘                     └─> Client.Rest: the connection reads no further request meanwhile
 //	share the limit
 //
-// The type Usage has the counters of a broker, for all of its listeners. wire.Quotas has the limits. Start reading in counter.go.
+// Usage has the counters of a broker, for all of its listeners. wire.Quotas has the limits. Start reading in counter.go.
 package throttle

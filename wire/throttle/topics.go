@@ -93,14 +93,14 @@ func (t *Topics) CreatePartitions(ctx context.Context, more []wire.MorePartition
 	})
 }
 
-// The type changes describes requests of type Q with answers of type A.
+// changes describes requests of type Q with answers of type A.
 type changes[Q, A any] struct {
 	expected func(*Q) int32     // number of partitions that a request will probably change
 	changed  func(*Q, *A) int32 // number of partitions that the request has changed
 	refuse   func(*Q, error) A
 }
 
-// unless() returns the given number of partitions, or 0 if err is not nil.
+// unless returns the given number of partitions, or 0 if err is not nil.
 func unless(err error, partitions int32) int32 {
 	if err != nil {
 		return 0
@@ -110,7 +110,7 @@ func unless(err error, partitions int32) int32 {
 
 var errExceeded = wire.Errorf(wire.ThrottlingQuotaExceeded, "the client has exceeded its limit for created and deleted partitions (controller_mutation_rate): try again later")
 
-// change() carries out the requests that the limit allows. As in Kafka, the first request that exceeds the limit is still
+// change carries out the requests that the limit allows. As in Kafka, the first request that exceeds the limit is still
 // carried out, and only the requests after it are refused.
 func change[Q, A any](t *Topics, asked []Q, carryOut func([]Q) []A, of changes[Q, A]) []A {
 	counter, now := t.Client.Counter(Mutated), t.Client.usage.now

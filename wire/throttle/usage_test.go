@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// The type world has a Usage with a clock that only the test advances.
+// world has a Usage with a clock that only the test advances.
 type world struct {
 	*Usage
 	clock time.Time
@@ -29,14 +29,14 @@ func newWorld() *world {
 	return w
 }
 
-// client() returns the client of a new connection after its first request.
+// client returns the client of a new connection after its first request.
 func (w *world) client(limits wire.Quotas, principal wire.Principal, id string) *Client {
 	c := w.NewClient()
 	c.Identify(limits, principal, []byte(id))
 	return &c
 }
 
-// limited() returns quotas with one limit for each entity.
+// limited returns quotas with one limit for each entity.
 func limited(key wire.QuotaKey, value float64, entities ...wire.QuotaEntity) *quota.Limits {
 	limits := new(quota.Limits)
 	for _, e := range entities {

@@ -32,7 +32,7 @@ func (d *Disk) validate() error {
 // FS returns the operating system's file system, with faults.
 func (i *Injector) FS() storage.FS { return i.disk }
 
-// The type disk is the operating system's file system. It also remembers for each file what a power cut would lose
+// disk is the operating system's file system. It also remembers for each file what a power cut would lose
 // (power.go).
 type disk struct {
 	storage.OSFS
@@ -55,7 +55,7 @@ func newDisk(hit *atomic.Int64) *disk {
 	return d
 }
 
-// sync() delays a sync, or lets it fail.
+// sync delays a sync, or lets it fail.
 func (d *disk) sync(name string, below func() error) error {
 	faults := d.faults.Load()
 	if faults.SyncDelayMillis > 0 {
@@ -69,7 +69,7 @@ func (d *disk) sync(name string, below func() error) error {
 	return below()
 }
 
-// full() returns ENOSPC if a call would make a file grow while the disk is full.
+// full returns ENOSPC if a call would make a file grow while the disk is full.
 func (d *disk) full(name string, grows bool) error {
 	if !grows || !d.faults.Load().Full {
 		return nil
@@ -153,7 +153,7 @@ func (d *disk) Rename(from, to string) error {
 	return nil
 }
 
-// forget() deletes the entry of a removed or replaced file from d.files. For a directory, it deletes the entries of
+// forget deletes the entry of a removed or replaced file from d.files. For a directory, it deletes the entries of
 // all files in the directory.
 func (d *disk) forget(name string) {
 	d.mu.Lock()
@@ -171,7 +171,7 @@ func pathBelow(name, dir string) (rest string, inside bool) {
 	return rest, inside && (rest == "" || rest[0] == filepath.Separator)
 }
 
-// The type file is a file that can be written.
+// file is a file that can be written.
 type file struct {
 	storage.File
 
@@ -237,7 +237,7 @@ func (f *file) Close() error {
 	return f.File.Close()
 }
 
-// release() deletes the entry of a closed file from d.files, unless a power cut could still undo some changes of the file.
+// release deletes the entry of a closed file from d.files, unless a power cut could still undo some changes of the file.
 func (d *disk) release(changes *unsynced) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -78,7 +78,7 @@ func (i *Injector) Serves(broker int32, kafka, cluster string) {
 	i.self.Store(&Counts{Broker: broker, Kafka: kafka, Cluster: cluster})
 }
 
-// The type saved is the content of the file that carries the effects of faults over to the next start of the broker.
+// saved is the content of the file that carries the effects of faults over to the next start of the broker.
 type saved struct {
 	PowerCuts   int   `json:"power_cuts"` // number of simulated power cuts, which is part of the boot id
 	ClockMillis int64 `json:"clock_ms"`

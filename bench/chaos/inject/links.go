@@ -68,7 +68,7 @@ func (l *Link) concerns(address string, t Traffic) bool {
 	return (l.Only == unknown || l.Only == t) && (len(l.To) == 0 || slices.Contains(l.To, address))
 }
 
-// The type links has the current faults of all connections.
+// links has the current faults of all connections.
 type links struct {
 	hit *atomic.Int64
 
@@ -87,14 +87,14 @@ func (l *links) set(faults []Link) {
 	l.changed = make(chan struct{})
 }
 
-// The type state says what happens to data now.
+// state says what happens to data now.
 type state struct {
 	cut     bool
 	delay   time.Duration
 	changed <-chan struct{}
 }
 
-// at() returns the state for the traffic with a broker. The parameter "out" is true for data that this broker sends.
+// at returns the state for the traffic with a broker. The parameter "out" is true for data that this broker sends.
 func (l *links) at(address string, t Traffic, out bool) state {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,7 +140,7 @@ func (d dialer) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return &conn{Conn: c, links: d.links, address: address, closed: make(chan struct{})}, nil
 }
 
-// The type conn is a connection to another broker.
+// conn is a connection to another broker.
 type conn struct {
 	net.Conn
 	links   *links
@@ -160,7 +160,7 @@ func (c *conn) kind() Traffic {
 	return t
 }
 
-// recognize() finds out which kind of traffic a connection carries. With TLS between the brokers, control and bulk links look the same,
+// recognize finds out which kind of traffic a connection carries. With TLS between the brokers, control and bulk links look the same,
 // and count as bulk.
 func (c *conn) recognize(sent []byte) {
 	const lengthBytes = 4
@@ -179,7 +179,7 @@ func (c *conn) recognize(sent []byte) {
 	}
 }
 
-// hold() waits until data may pass.
+// hold waits until data may pass.
 func (c *conn) hold(out bool, deadline *atomic.Int64) error {
 	for first := true; ; first = false {
 		now := c.links.at(c.address, c.kind(), out)
@@ -278,7 +278,7 @@ type packets struct {
 	links *links
 }
 
-// lost() reports whether a packet is lost. For a connection, at() returns a long delay instead of a loss, because TCP sends lost data
+// lost reports whether a packet is lost. For a connection, at returns a long delay instead of a loss, because TCP sends lost data
 // again. Gossip does not repeat a packet, so here a delay of this length means that the packet is lost.
 func (p *packets) lost(address net.Addr, out bool) bool {
 	now := p.links.at(address.String(), Gossip, out)

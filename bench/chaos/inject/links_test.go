@@ -15,7 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/peer"
 )
 
-// echo() starts a server that sends everything back, and returns a connection to this server. The injector can disturb the connection.
+// echo starts a server that sends everything back, and returns a connection to this server. The injector can disturb the connection.
 func echo(t *testing.T, i *Injector) (c net.Conn, address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

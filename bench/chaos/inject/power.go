@@ -23,7 +23,7 @@ import (
 // sectorBytes is the size of the smallest part of a file that a disk writes completely or not at all.
 const sectorBytes = 512
 
-// The type unsynced has the changes to a file that a power cut can undo.
+// unsynced has the changes to a file that a power cut can undo.
 type unsynced struct {
 	mu   sync.Mutex
 	open int   // how many times the file is open
@@ -33,7 +33,7 @@ type unsynced struct {
 	syncs   int       // number of syncs that have begun
 }
 
-// The type "changes" describes how a file has changed between two syncs.
+// changes describes how a file has changed between two syncs.
 type changes struct {
 	durable   int64            // size of the file at the first of these two syncs
 	sectors   map[int64][]byte // old bytes of changed sectors below changes.durable, by number; nil stands for zeros
@@ -72,7 +72,7 @@ func (d *disk) changesOf(name string, f storage.File, emptied bool) (*unsynced, 
 	return u, nil
 }
 
-// keep() saves the old bytes of the sectors in the byte range [from, to), before these sectors change. The caller has locked u.mu.
+// keep saves the old bytes of the sectors in the byte range [from, to), before these sectors change. The caller has locked u.mu.
 func (u *unsynced) keep(f io.ReaderAt, from, to int64) error {
 	to = min(to, u.durable)
 	for sector := from / sectorBytes; sector*sectorBytes < to; sector++ {
@@ -91,7 +91,7 @@ func (u *unsynced) keep(f io.ReaderAt, from, to int64) error {
 	return nil
 }
 
-// begin() starts a sync, and returns its number. The changes so far become durable if the sync succeeds.
+// begin starts a sync, and returns its number. The changes so far become durable if the sync succeeds.
 func (u *unsynced) begin() int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -102,14 +102,14 @@ func (u *unsynced) begin() int {
 	return u.syncs
 }
 
-// end() is called after a successful sync. The changes that this sync and earlier ones cover are now durable.
+// end is called after a successful sync. The changes that this sync and earlier ones cover are now durable.
 func (u *unsynced) end(sync int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.syncing = slices.DeleteFunc(u.syncing, func(c changes) bool { return c.sync <= sync })
 }
 
-// undo() reverts a random subset of the unsynced changes.
+// undo reverts a random subset of the unsynced changes.
 func (u *unsynced) undo(name string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()

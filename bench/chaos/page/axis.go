@@ -8,12 +8,12 @@ import (
 // logAxis is a logarithmic axis for times. Its ends are 1, 2 or 5 times a power of ten.
 type logAxis struct{ from, to float64 } // decimal logarithms of the ends, in seconds
 
-// The constant shortest is the lower limit of times on a logAxis. Shorter times are shown at the position of this limit.
+// shortest is the lower limit of times on a logAxis. Shorter times are shown at the position of this limit.
 const shortest = 100 * time.Microsecond
 
 func logOf(t time.Duration) float64 { return math.Log10(max(t, shortest).Seconds()) }
 
-// The variable "round" lists the logarithms of the round numbers 1, 2, 5 and 10.
+// round lists the logarithms of the round numbers 1, 2, 5 and 10.
 var round = []float64{0, math.Log10(2), math.Log10(5), 1}
 
 // newLogAxis returns an axis that reaches from the shortest to the longest of the given times.
@@ -35,12 +35,12 @@ func newLogAxis(least, most time.Duration) logAxis {
 	return a
 }
 
-// at() returns the position of a time, from 0 to 1.
+// at returns the position of a time, from 0 to 1.
 func (a logAxis) at(t time.Duration) float64 {
 	return min(max((logOf(t)-a.from)/(a.to-a.from), 0), 1)
 }
 
-// ticks() returns the times that get a label: 1, 2 and 5 times the powers of ten. If there are more of them than the limit, ticks returns
+// ticks returns the times that get a label: 1, 2 and 5 times the powers of ten. If there are more of them than the limit, ticks returns
 // only the powers of ten.
 func (a logAxis) ticks(limit int) []time.Duration {
 	var all, decades []time.Duration
@@ -69,7 +69,7 @@ func roundName(t time.Duration) string {
 	return coordinate(t.Seconds()) + "\u00a0s"
 }
 
-// The type tick is a label of an axis.
+// tick is a label of an axis.
 type tick struct {
 	At   string // position in percent of the length of the axis
 	Text string

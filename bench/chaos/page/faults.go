@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 )
 
-// The type section lists the faults of a part of the run.
+// section lists the faults of a part of the run.
 type section struct {
 	Name     string
 	Timeline *timeline // nil if the run has only one section, whose timeline is that of the whole run
@@ -17,7 +17,7 @@ type section struct {
 	Longest  time.Duration // longest time without an acknowledgement
 }
 
-// The type listed is a fault in the list.
+// listed is a fault in the list.
 type listed struct {
 	*chaos.Fault
 	Number int // from 1 on
@@ -30,7 +30,7 @@ const (
 	longestOneSection = 90 * time.Second
 )
 
-// sections() divides the faults of a run into sections. The last result is the number of faults that are not listed.
+// sections divides the faults of a run into sections. The last result is the number of faults that are not listed.
 func sections(r *chaos.Result, whole reach) ([]section, int) {
 	faults := r.Timeline[:min(len(r.Timeline), maxListed)]
 	leftOut := len(r.Timeline) - len(faults)
@@ -62,7 +62,7 @@ func sections(r *chaos.Result, whole reach) ([]section, int) {
 	return all, leftOut
 }
 
-// cut() returns copies of all series with only the intervals in the range [first, end).
+// cut returns copies of all series with only the intervals in the range [first, end).
 func cut(all []history.Series, first, end int) []history.Series {
 	parts := slices.Clone(all)
 	for i := range parts {

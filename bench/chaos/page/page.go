@@ -54,7 +54,7 @@ var (
 		"plural":     func(n reflect.Value, one, many string) string { return plural(n.Int(), one, many) },
 	}).Parse(source))
 
-	// The variable "policy" makes browsers refuse all scripts and styles except those of this package, and all requests to servers. So
+	// policy makes browsers refuse all scripts and styles except those of this package, and all requests to servers. So
 	// even unescaped text from a broker could do no harm.
 	policy = fmt.Sprintf("default-src 'none'; img-src data:; style-src '%s'; script-src '%s'", hash(style), hash(script))
 )
@@ -64,7 +64,7 @@ func hash(text string) string {
 	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
 }
 
-// The type content is what the template shows.
+// content is what the template shows.
 type content struct {
 	About
 	*chaos.Result
@@ -86,19 +86,19 @@ type content struct {
 	Libraries  []library
 }
 
-// The type picture is the chart of one distribution, with the vertical lines of its grid.
+// picture is the chart of one distribution, with the vertical lines of its grid.
 type picture struct {
 	Grid string
 	Row  spread
 }
 
-// The type failure is an error that clients reported.
+// failure is an error that clients reported.
 type failure struct {
 	Text  string
 	Times int64
 }
 
-// The type library is a client library with its settings.
+// library is a client library with its settings.
 type library struct{ Name, Settings string }
 
 // Write writes the page.

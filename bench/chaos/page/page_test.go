@@ -16,7 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// written() returns the page of a result. If the variable TROUPE_PAGES names a directory, written() also saves the page
+// written returns the page of a result. If the variable TROUPE_PAGES names a directory, written also saves the page
 // there, so that a person can look at it.
 func written(t *testing.T, r *chaos.Result) string {
 	t.Helper()

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/measure"
 )
 
-// The type spreads shows a row for each distribution of times, all on one logarithmic axis.
+// spreads shows a row for each distribution of times, all on one logarithmic axis.
 type spreads struct {
 	Ticks []tick
 	Grid  string // SVG path of the vertical lines at the ticks
@@ -24,7 +24,7 @@ type kindSpread struct {
 	Rows  []spread
 }
 
-// The type spread is a row of a diagram, with a mark for each measured time.
+// spread is a row of a diagram, with a mark for each measured time.
 type spread struct {
 	Client  string // or "", if the times do not belong to a client
 	Color   string // CSS class with the color that the client has in the timeline
@@ -36,7 +36,7 @@ type spread struct {
 	times []time.Duration
 }
 
-// silences() returns how long clients waited for an acknowledgement, for each kind of fault and each client. Like Result.Gaps, it leaves
+// silences returns how long clients waited for an acknowledgement, for each kind of fault and each client. Like Result.Gaps, it leaves
 // out faults that had no effect.
 func silences(r *chaos.Result) spreads {
 	var clients []string // in the order of the timeline
@@ -68,7 +68,7 @@ func silences(r *chaos.Result) spreads {
 	return newSpreads(all)
 }
 
-// recoveries() returns how long it took until all replicas were in sync again, for each kind of fault.
+// recoveries returns how long it took until all replicas were in sync again, for each kind of fault.
 func recoveries(r *chaos.Result) spreads {
 	var all []kindSpread
 	for _, kind := range kinds(r) {
@@ -89,7 +89,7 @@ func recoveries(r *chaos.Result) spreads {
 	return newSpreads(all)
 }
 
-// kinds() returns the kinds of all faults, sorted.
+// kinds returns the kinds of all faults, sorted.
 func kinds(r *chaos.Result) []string {
 	found := make(map[string]bool)
 	for _, f := range r.Timeline {

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 )
 
-// The type timeline shows the faults, and below them the throughput and the latency of each client, over the same time.
+// timeline shows the faults, and below them the throughput and the latency of each client, over the same time.
 type timeline struct {
 	Name    string // name of the timeline for screen readers
 	Clients []string
@@ -23,14 +23,14 @@ type timeline struct {
 	Violations string // SVG path with a mark at the time of each violation that the report describes
 }
 
-// The type lane has the faults of one kind, as SVG paths.
+// lane has the faults of one kind, as SVG paths.
 type lane struct {
 	Kind     string
 	Faults   string // from the start of each fault until all processes ran again
 	Recovery string // from then on until all replicas were in sync again
 }
 
-// The type chart has a line for each client.
+// chart has a line for each client.
 type chart struct {
 	Title string
 	Note  string
@@ -39,7 +39,7 @@ type chart struct {
 	Lines []string
 }
 
-// The type row has the values of an interval.
+// row has the values of an interval.
 type row struct {
 	At     string
 	Cells  []string // for each client: acknowledged records per second, median latency, p99
@@ -52,16 +52,16 @@ const (
 	chartHeight = 100
 )
 
-// The type reach is a half-open range of time.
+// reach is a half-open range of time.
 type reach struct{ from, to time.Duration }
 
-// x() returns the horizontal position of a time in the view box.
+// x returns the horizontal position of a time in the view box.
 func (r reach) x(at time.Duration) float64 {
 	at = min(max(at, r.from), r.to)
 	return chartWidth * float64(at-r.from) / float64(max(r.to-r.from, 1))
 }
 
-// whole() returns the part of a range that consists of whole intervals. At the edges of the range, a shorter interval would look
+// whole returns the part of a range that consists of whole intervals. At the edges of the range, a shorter interval would look
 // like a fault, because it has fewer records.
 func (r reach) whole(step time.Duration) reach {
 	inner := reach{(r.from + step - 1).Truncate(step), r.to.Truncate(step)}
@@ -96,7 +96,7 @@ func newTimeline(r *chaos.Result, whole reach) *timeline {
 	return draw("the run", whole, step, r.Load.Series(whole.from, whole.to, step), r)
 }
 
-// draw() returns the timeline of a range of time. The intervals of all series begin at the start of this range.
+// draw returns the timeline of a range of time. The intervals of all series begin at the start of this range.
 func draw(name string, over reach, step time.Duration, all []history.Series, r *chaos.Result) *timeline {
 	t := &timeline{Name: name, Ticks: timeTicks(over), Lanes: lanes(over, r.Timeline)}
 	for _, witness := range r.Witnesses {
@@ -127,12 +127,12 @@ func timeTicks(over reach) []tick {
 	return ticks
 }
 
-// coordinate() formats a coordinate with at most one decimal.
+// coordinate formats a coordinate with at most one decimal.
 func coordinate(v float64) string {
 	return strings.TrimSuffix(strconv.FormatFloat(v, 'f', 1, 64), ".0")
 }
 
-// lanes() returns a lane for each kind of fault in a range of time.
+// lanes returns a lane for each kind of fault in a range of time.
 func lanes(over reach, faults []*chaos.Fault) []lane {
 	var all []lane
 	for _, f := range faults {
@@ -151,7 +151,7 @@ func lanes(over reach, faults []*chaos.Fault) []lane {
 	return all
 }
 
-// bar() returns the SVG path of a rectangle from the top to the bottom of a chart.
+// bar returns the SVG path of a rectangle from the top to the bottom of a chart.
 func bar(over reach, from, to time.Duration) string {
 	if to < over.from || from >= over.to {
 		return ""
@@ -161,7 +161,7 @@ func bar(over reach, from, to time.Duration) string {
 	return "M" + coordinate(left) + " 0h" + width + "v" + strconv.Itoa(chartHeight) + "h-" + width + "z"
 }
 
-// throughput() draws the acknowledged records per second.
+// throughput draws the acknowledged records per second.
 func throughput(all []history.Series, step time.Duration) chart {
 	var busy []float64 // all rates above 0
 	for _, s := range all {
@@ -210,7 +210,7 @@ func roundUp(v float64) float64 {
 	return 10 * unit
 }
 
-// latency() draws the 99th percentile of the latencies on a logarithmic axis.
+// latency draws the 99th percentile of the latencies on a logarithmic axis.
 func latency(all []history.Series) chart {
 	least, most := time.Duration(math.MaxInt64), time.Duration(0)
 	for _, s := range all {
@@ -247,7 +247,7 @@ func (c *chart) addTick(share float64, text string) {
 	c.Grid += "M0 " + coordinate(chartHeight*(1-share)) + "h" + strconv.Itoa(chartWidth)
 }
 
-// path() returns the SVG path of a line. The argument has the height of the line in the middle of each interval, from 0 to 1. The line
+// path returns the SVG path of a line. The argument has the height of the line in the middle of each interval, from 0 to 1. The line
 // is interrupted where a height is NaN.
 func path(heights []float64) string {
 	var out strings.Builder
@@ -267,7 +267,7 @@ func path(heights []float64) string {
 	return out.String()
 }
 
-// rows() returns the values of all intervals.
+// rows returns the values of all intervals.
 func rows(over reach, step time.Duration, all []history.Series, faults []*chaos.Fault) []row {
 	rows := make([]row, len(all[0].Intervals))
 	for i := range rows {

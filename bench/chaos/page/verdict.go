@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 )
 
-// The type violation is a kind of violation, with its witnesses: examples from the run, such as a lost record.
+// violation is a kind of violation, with its witnesses: examples from the run, such as a lost record.
 type violation struct {
 	Name      string
 	Meaning   string
@@ -22,7 +22,7 @@ type violation struct {
 // shownWitnesses is the number of witnesses of each kind that the page shows at once. More of them would hide the other kinds.
 const shownWitnesses = 2
 
-// The type words has the texts for a kind of violation. In the verdict, the text "one" comes after the number 1, and the
+// words has the texts for a kind of violation. In the verdict, the text "one" comes after the number 1, and the
 // text "many" after any other number.
 type words struct{ name, one, many, meaning string }
 
@@ -89,7 +89,7 @@ var wordsOf = map[history.Kind]words{
 	},
 }
 
-// describe() returns the words for a kind. A kind without words of its own gets its name.
+// describe returns the words for a kind. A kind without words of its own gets its name.
 func describe(kind history.Kind) words {
 	if w, known := wordsOf[kind]; known {
 		return w
@@ -97,7 +97,7 @@ func describe(kind history.Kind) words {
 	return words{string(kind), "violation of the kind \"" + string(kind) + "\"", "violations of the kind \"" + string(kind) + "\"", ""}
 }
 
-// violations() returns the kinds that were found, and those that were not.
+// violations returns the kinds that were found, and those that were not.
 func violations(r *chaos.Result) (found, others []violation) {
 	for _, kind := range history.Kinds {
 		w := describe(kind)
@@ -115,7 +115,7 @@ func violations(r *chaos.Result) (found, others []violation) {
 	return found, others
 }
 
-// witnesses() returns the witnesses of a kind. The first ones are from different partitions, because those of one partition often look
+// witnesses returns the witnesses of a kind. The first ones are from different partitions, because those of one partition often look
 // alike.
 func witnesses(r *chaos.Result, kind history.Kind) []history.Finding {
 	type ranked struct {
@@ -138,7 +138,7 @@ func witnesses(r *chaos.Result, kind history.Kind) []history.Finding {
 	return findings
 }
 
-// headline() answers whether the cluster has kept its promises.
+// headline answers whether the cluster has kept its promises.
 func headline(r *chaos.Result) string {
 	switch r.Verdict {
 	case history.Valid:
@@ -155,7 +155,7 @@ func headline(r *chaos.Result) string {
 	}
 }
 
-// summary() is the sentence after the headline.
+// summary is the sentence after the headline.
 func summary(r *chaos.Result) string {
 	switch r.Verdict {
 	case history.Valid:
@@ -177,7 +177,7 @@ func summary(r *chaos.Result) string {
 	}
 }
 
-// The type fact is a key figure of the run.
+// fact is a key figure of the run.
 type fact struct {
 	Name  string
 	Value string
@@ -202,8 +202,8 @@ func facts(r *chaos.Result) []fact {
 	return append(all, fact{Name: "Time under load", Value: clock(r.Duration.Round(time.Second))})
 }
 
-// longest() returns the largest result of value() among the faults that had an effect, and the number of the fault with this result.
-// The first fault has number 1. If none of these faults has a result above 0, longest() returns 0, 0.
+// longest returns the largest result of value among the faults that had an effect, and the number of the fault with this result.
+// The first fault has number 1. If none of these faults has a result above 0, longest returns 0, 0.
 func longest(r *chaos.Result, value func(*chaos.Fault) time.Duration) (most time.Duration, number int) {
 	for i, f := range r.Timeline {
 		if v := value(f); f.Effective() && v > most {

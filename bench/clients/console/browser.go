@@ -38,7 +38,7 @@ type Browser struct {
 	err error
 }
 
-// The type request asks driver.js for one step in the browser, such as a click. Fields that the step does not need are
+// request asks driver.js for one step in the browser, such as a click. Fields that the step does not need are
 // empty.
 type request struct {
 	Op     string            `json:"op"`

@@ -109,7 +109,7 @@ func startCluster(t *testing.T) *testbed.Cluster {
 	return cluster
 }
 
-// The type visit opens the console of the first broker in a browser. Its methods do what a person could do there.
+// visit opens the console of the first broker in a browser. Its methods do what a person could do there.
 type visit struct {
 	t *testing.T
 	*Browser
@@ -120,7 +120,7 @@ type visit struct {
 // openPath opens a page of the console.
 func (v visit) openPath(path string) { v.Open("http://" + v.cluster.Members[0].Admin() + path) }
 
-// audit() fails the test if something is wrong with the page.
+// audit fails the test if something is wrong with the page.
 func (v visit) audit(scheme string) {
 	v.t.Helper()
 	for _, problem := range v.Audit(scheme) {
@@ -279,7 +279,7 @@ func (v visit) produce(r *kgo.Record) {
 	}
 }
 
-// consume() reads and commits some records as a member of a group.
+// consume reads and commits some records as a member of a group.
 func (v visit) consume(group string, records int) *kgo.Client {
 	v.t.Helper()
 	client := v.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The variable "queried" lists the metrics that public Grafana dashboards use. Each metric has the labels that the dashboards need. The list
+// queried lists the metrics that public Grafana dashboards use. Each metric has the labels that the dashboards need. The list
 // leaves out the labels that Prometheus adds to all metrics. The dashboards are:
 //
 //	kafka_exporter_overview.json                                   github.com/danielqsj/kafka_exporter
@@ -102,7 +102,7 @@ var queried = map[string]string{
 		redpanda_storage_disk_total_bytes`,
 }
 
-// The variable "absent" matches queries of public dashboards for metrics that Troupe does not have. These metrics come from other
+// absent matches queries of public dashboards for metrics that Troupe does not have. These metrics come from other
 // programs, or describe parts that Troupe lacks. Redpanda itself has no redpanda_kafka_request_latency_seconds without a
 // suffix such as _bucket.
 var absent = regexp.MustCompile(`container_|kubelet_|redpanda_kafka_request_latency_seconds\{|redpanda_(rest_proxy|schema_registry|scheduler|node_status)_|redpanda_rpc_request_latency|` +
@@ -243,7 +243,7 @@ var (
 	window   = regexp.MustCompile(`\[(30s|1m)\]`)
 )
 
-// fill() replaces the variables of Grafana in a query, so that Prometheus can run the query on the cluster of the test.
+// fill replaces the variables of Grafana in a query, so that Prometheus can run the query on the cluster of the test.
 func fill(query string) string {
 	query = earlier.ReplaceAllString(strings.ReplaceAll(query, "$__rate_interval", "1m"), "")
 	query = variable.ReplaceAllStringFunc(query, func(name string) string {

@@ -47,7 +47,7 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// The type bed has a cluster of four brokers, and a Prometheus that scrapes them. Tests cause faults in the fourth broker.
+// bed has a cluster of four brokers, and a Prometheus that scrapes them. Tests cause faults in the fourth broker.
 type bed struct {
 	*testing.T
 
@@ -129,7 +129,7 @@ func (b *bed) startPrometheus() {
 	b.Cleanup(b.prometheus.Stop)
 }
 
-// change() copies a file of cmd/exposition to the directory of the test, and returns the path of the copy. The
+// change copies a file of cmd/exposition to the directory of the test, and returns the path of the copy. The
 // parameter texts maps regular expressions to the texts that replace their matches in the copy.
 func (b *bed) change(name string, texts map[string]string) string {
 	b.Helper()
@@ -151,7 +151,7 @@ func (b *bed) change(name string, texts map[string]string) string {
 	return path
 }
 
-// await() repeats a check until it finds no problem. After the time limit, it fails the test with the last problem.
+// await repeats a check until it finds no problem. After the time limit, it fails the test with the last problem.
 func (b *bed) await(what string, check func() (problem string)) {
 	b.Helper()
 	for deadline := time.Now().Add(limit); ; {
@@ -183,7 +183,7 @@ func (b *bed) expectAlerts(fault string, want ...string) {
 	b.Logf("%s, exactly these alerts fire: %q", fault, want)
 }
 
-// create() creates a topic with one partition on the given brokers.
+// create creates a topic with one partition on the given brokers.
 func (b *bed) create(topic string, minISR string, replicas ...int32) {
 	b.Helper()
 	created, err := b.admin.CreateTopic(b.Context(), 1, int16(len(replicas)), map[string]*string{"min.insync.replicas": &minISR}, topic)
@@ -293,7 +293,7 @@ func TestEachAlertFiresOnlyWithItsFault(t *testing.T) {
 	b.await("alerts without a majority of the voters", func() string { return b.missing("TroupeNoController") })
 }
 
-// commit() commits an offset of the group "billing".
+// commit commits an offset of the group "billing".
 func (b *bed) commit(offset int64) {
 	b.Helper()
 	var offsets kadm.Offsets
@@ -303,7 +303,7 @@ func (b *bed) commit(offset int64) {
 	}
 }
 
-// share() creates a share group with the name "workers", which has to process all records of a topic.
+// share creates a share group with the name "workers", which has to process all records of a topic.
 func (b *bed) share(topic string) {
 	b.Helper()
 	var offsets kadm.Offsets
@@ -320,7 +320,7 @@ func (b *bed) share(topic string) {
 	})
 }
 
-// missing() returns a text about the first of the given alerts that does not fire, or "" if all of them fire.
+// missing returns a text about the first of the given alerts that does not fire, or "" if all of them fire.
 func (b *bed) missing(want ...string) string {
 	firing, err := b.prometheus.Firing(b.Context())
 	for _, alert := range want {
@@ -331,7 +331,7 @@ func (b *bed) missing(want ...string) string {
 	return ""
 }
 
-// certificate() creates a certificate that expires in a day, and returns the path of its file.
+// certificate creates a certificate that expires in a day, and returns the path of its file.
 func (b *bed) certificate() string {
 	b.Helper()
 	authority, err := certs.NewAuthority("test", time.Now())

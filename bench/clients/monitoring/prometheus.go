@@ -33,7 +33,7 @@ func Start(ctx context.Context, config, address string) (*Prometheus, error) {
 // Stop kills Prometheus, and waits until it has ended.
 func (p *Prometheus) Stop() { p.process.End(syscall.SIGKILL) }
 
-// get() sends a request to the API of Prometheus, and decodes the field "data" of the answer.
+// get sends a request to the API of Prometheus, and decodes the field "data" of the answer.
 func (p *Prometheus) get(ctx context.Context, path string, data any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+p.address+"/api/v1/"+path, nil)
 	if err != nil {

@@ -81,7 +81,7 @@ func addUp(ctx context.Context, bootstrap string, sums store) error {
 	return nil
 }
 
-// add() returns the new sums of the partitions that have new records.
+// add returns the new sums of the partitions that have new records.
 func add(stored map[int32]sum, records []client.Record) map[int32]sum {
 	changed := make(map[int32]sum)
 	for _, r := range records {

@@ -10,17 +10,17 @@ import (
 	"syscall"
 )
 
-// The type sum has the sum of the keys of all records of a partition below the offset Next.
+// sum has the sum of the keys of all records of a partition below the offset Next.
 type sum struct{ Next, Sum int64 }
 
-// The type store is a directory with one file for the sum of each partition.
+// store is a directory with one file for the sum of each partition.
 type store string
 
 func (s store) file(partition int32) string {
 	return filepath.Join(string(s), strconv.Itoa(int(partition)))
 }
 
-// load() returns the stored sum of a partition, or a zero sum if the store has none.
+// load returns the stored sum of a partition, or a zero sum if the store has none.
 func (s store) load(partition int32) (sum, error) {
 	var found sum
 	b, err := os.ReadFile(s.file(partition))
@@ -33,7 +33,7 @@ func (s store) load(partition int32) (sum, error) {
 	return found, err
 }
 
-// replace() stores a new sum of a partition. It fails if the store no longer contains the old sum: then the partition has
+// replace stores a new sum of a partition. It fails if the store no longer contains the old sum: then the partition has
 // a new owner, whose sum must not be overwritten.
 func (s store) replace(partition int32, old, next sum) error {
 	lock, err := os.OpenFile(s.file(partition)+".lock", os.O_CREATE|os.O_RDWR, 0o600)
@@ -58,7 +58,7 @@ func (s store) replace(partition int32, old, next sum) error {
 	return s.write(s.file(partition), b)
 }
 
-// write() replaces a file. After a power failure, the file has the old or the new content.
+// write replaces a file. After a power failure, the file has the old or the new content.
 func (s store) write(name string, content []byte) error {
 	file, err := os.Create(name + ".new")
 	if err != nil {

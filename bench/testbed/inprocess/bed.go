@@ -54,7 +54,7 @@ func Start(t TB, n int) *Bed {
 	return StartTuned(t, n, func(int, *node.Config) {})
 }
 
-// StartTuned does the same as Start, but first passes the configuration of each broker to tune(), which may change it. Brokers
+// StartTuned does the same as Start, but first passes the configuration of each broker to tune, which may change it. Brokers
 // are numbered from 0.
 func StartTuned(t TB, n int, tune func(i int, cfg *node.Config)) *Bed {
 	t.Helper()
@@ -202,7 +202,7 @@ func (b *Bed) CutPower(rng *rand.Rand) {
 	dying.Wait()
 }
 
-// abandon() ends a broker without a controlled shutdown.
+// abandon ends a broker without a controlled shutdown.
 func (b *Broker) abandon() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -210,7 +210,7 @@ func (b *Broker) abandon() {
 	b.node = nil
 }
 
-// close() ends all running brokers at the same time. A controlled shutdown would only take longer.
+// close ends all running brokers at the same time. A controlled shutdown would only take longer.
 func (b *Bed) close() {
 	b.log.close()
 	var ending sync.WaitGroup
@@ -222,7 +222,7 @@ func (b *Bed) close() {
 	ending.Wait()
 }
 
-// Eventually waits until holds() returns true. It polls, because the brokers do not notify the test when their state changes.
+// Eventually waits until holds returns true. It polls, because the brokers do not notify the test when their state changes.
 func (b *Bed) Eventually(what string, holds func() bool) {
 	b.t.Helper()
 	const patience = 30 * time.Second
@@ -233,7 +233,7 @@ func (b *Bed) Eventually(what string, holds func() bool) {
 	}
 }
 
-// describe() returns the state of each broker.
+// describe returns the state of each broker.
 func (b *Bed) describe() string {
 	var lines []string
 	for i, broker := range b.Brokers {
@@ -247,7 +247,7 @@ func (b *Bed) describe() string {
 	return strings.Join(lines, "\n")
 }
 
-// The type gate passes logs on until it is closed. A killed broker may still log after the end of the test, and a write to the
+// gate passes logs on until it is closed. A killed broker may still log after the end of the test, and a write to the
 // output of a finished test panics.
 type gate struct {
 	mu  sync.Mutex

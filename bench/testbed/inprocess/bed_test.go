@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed/inprocess"
 )
 
-// produce() writes a record with acks=all.
+// produce writes a record with acks=all.
 func produce(t *testing.T, bed *inprocess.Bed, value string) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(bed.Kafka()...), kgo.MetadataMinAge(100*time.Millisecond), kgo.DefaultProduceTopic("orders"))
@@ -27,7 +27,7 @@ func produce(t *testing.T, bed *inprocess.Bed, value string) {
 	}
 }
 
-// consume() reads the only partition from its start until it has n values.
+// consume reads the only partition from its start until it has n values.
 func consume(t *testing.T, bed *inprocess.Bed, n int) (values []string) {
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(bed.Kafka()...), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -47,7 +47,7 @@ func consume(t *testing.T, bed *inprocess.Bed, n int) (values []string) {
 	return values
 }
 
-// three() starts three brokers with a topic that has one partition and three replicas.
+// three starts three brokers with a topic that has one partition and three replicas.
 func three(t *testing.T) *inprocess.Bed {
 	t.Helper()
 	bed := inprocess.Start(t, 3)
@@ -57,7 +57,7 @@ func three(t *testing.T) *inprocess.Bed {
 	return bed
 }
 
-// leader() returns the leader of the only partition if all running brokers name the same one, and otherwise nil.
+// leader returns the leader of the only partition if all running brokers name the same one, and otherwise nil.
 func leader(bed *inprocess.Bed) *inprocess.Broker {
 	var leader *inprocess.Broker
 	for _, b := range bed.Brokers {

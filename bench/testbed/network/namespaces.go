@@ -19,7 +19,7 @@ import (
 //	ns 2 --veth--- bridge, in a namespace of its own --veth-- namespace of this process
 //	ns 3 --veth--'
 //
-// The method Cut adds a routing rule to the receiving host. The rule drops packets without an answer, so connections stay open. Network needs root and the
+// Network.Cut adds a routing rule to the receiving host. The rule drops packets without an answer, so connections stay open. Network needs root and the
 // command ip. It does not use nft or tc, because some kernels lack their filters.
 type Network struct {
 	name   string // prefix of the names of the namespaces
@@ -84,7 +84,7 @@ func (n *Network) make() error {
 
 func (n *Network) namespace(i int) string { return fmt.Sprintf("%s-%d", n.name, i) }
 
-// address() returns an address of the range that is reserved for benchmarks.
+// address returns an address of the range that is reserved for benchmarks.
 func (n *Network) address(i int) string { return fmt.Sprintf("198.18.%d.%d", n.subnet, i) }
 
 // Hosts returns the hosts for brokers.
@@ -132,7 +132,7 @@ func (n *Network) Close() error {
 	return errors.Join(errs...) // removing a namespace also removes its veth pair
 }
 
-// shell() runs commands one after the other.
+// shell runs commands one after the other.
 func shell(lines ...string) error {
 	for _, line := range lines {
 		words := strings.Fields(line)

@@ -37,7 +37,7 @@ const (
 	FromBroker
 )
 
-// The type way says what the proxy does with the data of one direction.
+// way says what the proxy does with the data of one direction.
 type way struct {
 	stopped bool // the proxy keeps the data until Heal
 	delay   time.Duration
@@ -91,7 +91,7 @@ func (p *Proxy) reset(which func(used bool) bool) {
 // Close ends the proxy and all its connections.
 func (p *Proxy) Close() {
 	p.cancel()
-	_ = p.listener.Close() // ends accept()
+	_ = p.listener.Close() // ends accept
 	p.reset(func(bool) bool { return true })
 	p.carrying.Wait()
 }
@@ -130,7 +130,7 @@ func (p *Proxy) carry(c net.Conn) {
 	both.Wait()
 }
 
-// keep() registers connections, so that Break and Close can reset them. It returns false if the proxy was closed.
+// keep registers connections, so that Break and Close can reset them. It returns false if the proxy was closed.
 func (p *Proxy) keep(conns ...net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,7 +155,7 @@ func (p *Proxy) drop(c net.Conn) {
 	_ = c.Close() // returns an error if the connection is closed already
 }
 
-// pass() copies the data of one direction until either side closes its connection. Then it closes both connections.
+// pass copies the data of one direction until either side closes its connection. Then it closes both connections.
 func (p *Proxy) pass(from, to net.Conn, d Direction) {
 	defer func() {
 		_ = to.Close() // the other direction may have closed it
@@ -182,7 +182,7 @@ func (p *Proxy) pass(from, to net.Conn, d Direction) {
 	}
 }
 
-// hold() waits while the direction is stopped or delayed. It returns an error if the proxy was closed.
+// hold waits while the direction is stopped or delayed. It returns an error if the proxy was closed.
 func (p *Proxy) hold(d Direction) error {
 	for delayed := false; ; {
 		p.mu.Lock()

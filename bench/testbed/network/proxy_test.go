@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// echo() starts a server that returns every line.
+// echo starts a server that returns every line.
 func echo(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -33,7 +33,7 @@ func echo(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// The type line is a connection through a proxy.
+// line is a connection through a proxy.
 type line struct {
 	t    *testing.T
 	conn net.Conn

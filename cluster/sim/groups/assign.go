@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// assign() computes the assignments that the leader of a classic group sends. Each partition goes to one subscriber, and all
+// assign computes the assignments that the leader of a classic group sends. Each partition goes to one subscriber, and all
 // members get about the same number of partitions. In a cooperative group a partition stays with its owner, or is unassigned
 // for one generation before it moves.
 func (m *classicMember) assign(joined *wire.JoinedGroup) []wire.MemberAssignment {
@@ -61,7 +61,7 @@ func (m *classicMember) assign(joined *wire.JoinedGroup) []wire.MemberAssignment
 	return assignments
 }
 
-// The type assignee is a member for which the leader computes an assignment.
+// assignee is a member for which the leader computes an assignment.
 type assignee struct {
 	member wire.MemberID
 	subscription
@@ -82,8 +82,8 @@ func leastLoaded(members []assignee, p namedPartition) int {
 	return found
 }
 
-// balance() moves one partition to another subscriber of its topic. That subscriber must have at least two partitions fewer than
-// the present assignee. balance() chooses the move with the largest difference, and returns false if no move is possible.
+// balance moves one partition to another subscriber of its topic. That subscriber must have at least two partitions fewer than
+// the present assignee. balance chooses the move with the largest difference, and returns false if no move is possible.
 func balance(members []assignee) bool {
 	from, to, at, widest := 0, 0, 0, 1
 	for i := range members {
@@ -102,7 +102,7 @@ func balance(members []assignee) bool {
 	return true
 }
 
-// claim() makes member i the owner of the partitions that its subscription lists as owned. If several members list the same
+// claim makes member i the owner of the partitions that its subscription lists as owned. If several members list the same
 // partition, the member with the latest generation owns it.
 func (a *assignee) claim(owner map[namedPartition]int, members []assignee, i int) {
 	for _, p := range a.owned {

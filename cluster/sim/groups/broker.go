@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type broker is a machine with its own clock, and the broker process on it, if one runs.
+// broker is a machine with its own clock, and the broker process on it, if one runs.
 type broker struct {
 	w          *World
 	id         wire.BrokerID
@@ -31,7 +31,7 @@ func (b *broker) start() {
 
 func (b *broker) name() string { return "broker " + string('0'+rune(b.id)) }
 
-// stop() kills the process. Everything that was not appended to the log is lost, and all connections close.
+// stop kills the process. Everything that was not appended to the log is lost, and all connections close.
 func (b *broker) stop() {
 	b.w.Note(b.name(), "is killed")
 	b.process.Dead = true
@@ -68,14 +68,14 @@ func (b *broker) onElection(epoch wire.LeaderEpoch, leader *broker) {
 	}
 }
 
-// load() makes the broker coordinate groups, and reads their state from the partition of the offsets topic. It runs at the start
+// load makes the broker coordinate groups, and reads their state from the partition of the offsets topic. It runs at the start
 // of a leader epoch, after a failed append, and after a crash of a coordinator.
 func (b *broker) load(epoch wire.LeaderEpoch) {
 	b.shard = newShard(b, epoch)
 	b.shard.load()
 }
 
-// receive() handles a request that has arrived.
+// receive handles a request that has arrived.
 func (b *broker) receive(c *call) {
 	switch {
 	case b.shard == nil:

@@ -51,7 +51,7 @@ const (
 func (m *classicMember) identity() (wire.MemberID, wire.GenerationID) { return m.member, m.generation }
 func (m *classicMember) modern() bool                                 { return false }
 
-// cooperative() reports whether the member keeps its partitions while it joins. A member that also supports the eager
+// cooperative reports whether the member keeps its partitions while it joins. A member that also supports the eager
 // protocol releases them.
 func (m *classicMember) cooperative() bool {
 	return len(m.protocols) == 1 && m.protocols[0] == cooperative
@@ -64,7 +64,7 @@ func (m *classicMember) begin() {
 	m.poll()
 }
 
-// poll() polls regularly, as an application does. Sometimes it pauses for long, while heartbeats continue.
+// poll polls regularly, as an application does. Sometimes it pauses for long, while heartbeats continue.
 func (m *classicMember) poll() {
 	w := m.w
 	every := w.Between(5*time.Millisecond, 150*time.Millisecond)
@@ -244,7 +244,7 @@ func (m *classicMember) applyAssignment(synced *wire.SyncedGroup) {
 	})
 }
 
-// heartbeat() sends heartbeats in a stable generation, also while the application is busy.
+// heartbeat sends heartbeats in a stable generation, also while the application is busy.
 func (m *classicMember) heartbeat() {
 	w := m.w
 	w.At(w.profile.heartbeat(w), m.process, func() {
@@ -265,7 +265,7 @@ func (m *classicMember) heartbeat() {
 	})
 }
 
-// refused() handles the error of a heartbeat or a commit.
+// refused handles the error of a heartbeat or a commit.
 func (m *classicMember) refused(err error) {
 	if m.state != stable && m.state != rebalancing {
 		return // the member waits for the reply to a JoinGroup or SyncGroup, which has its own error handling

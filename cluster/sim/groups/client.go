@@ -12,7 +12,7 @@ import (
 // requestTimeout is how long clients wait for a reply if the coordinator need not wait for other members.
 const requestTimeout = 2 * time.Second
 
-// The type client is the part of a group member that is the same in the classic and in the consumer protocol. It sends
+// client is the part of a group member that is the same in the classic and in the consumer protocol. It sends
 // requests, consumes partitions, and commits positions.
 type client struct {
 	w           *World
@@ -30,21 +30,21 @@ type client struct {
 	recreations int       // how often the group was created again before the client received its present generation or epoch
 }
 
-// The type protocol is the part of a client that differs between the classic and the consumer protocol.
+// protocol is the part of a client that differs between the classic and the consumer protocol.
 type protocol interface {
-	// begin() joins the group.
+	// begin joins the group.
 	begin()
-	// identity() returns the member id and generation or member epoch for commits.
+	// identity returns the member id and generation or member epoch for commits.
 	identity() (wire.MemberID, wire.GenerationID)
-	// modern() reports whether the client uses member epochs.
+	// modern reports whether the client uses member epochs.
 	modern() bool
-	// refused() handles the error of a heartbeat or a commit.
+	// refused handles the error of a heartbeat or a commit.
 	refused(err error)
-	// leave() leaves the group on purpose.
+	// leave leaves the group on purpose.
 	leave()
 }
 
-// The type holding is a partition that a client consumes.
+// holding is a partition that a client consumes.
 type holding struct {
 	namedPartition
 	id        wire.TopicID
@@ -73,7 +73,7 @@ func (c *client) subscribesTo(topic string) bool {
 	return len(c.topics) == 0 || slices.Contains(c.topics, topic)
 }
 
-// holding() returns the client's entry for a partition.
+// holding returns the client's entry for a partition.
 func (c *client) holding(p namedPartition) (*holding, bool) {
 	i, ok := slices.BinarySearchFunc(c.holdings, p, func(h holding, p namedPartition) int { return h.compare(p) })
 	if !ok {
@@ -82,7 +82,7 @@ func (c *client) holding(p namedPartition) (*holding, bool) {
 	return &c.holdings[i], true
 }
 
-// consume() starts to consume partitions from their committed offsets. The parameter "ids" has the topic ids that the
+// consume starts to consume partitions from their committed offsets. The parameter "ids" has the topic ids that the
 // client knows. If the client does not know an id, it reads the id from the metadata image.
 func (c *client) consume(partitions []namedPartition, ids map[namedPartition]wire.TopicID) {
 	for _, p := range partitions {
@@ -104,7 +104,7 @@ func (c *client) consume(partitions []namedPartition, ids map[namedPartition]wir
 	}
 }
 
-// release() stops consuming partitions.
+// release stops consuming partitions.
 func (c *client) release(partitions []namedPartition) {
 	if len(partitions) > 0 {
 		c.note("stops consuming %v", partitions)
@@ -128,7 +128,7 @@ func (c *client) partitions() []namedPartition {
 	return all
 }
 
-// fetch() requests the committed offsets of new partitions.
+// fetch requests the committed offsets of new partitions.
 func (c *client) fetch() {
 	q := &wire.FetchOffsets{Group: c.group, MemberEpoch: wire.UnknownMemberEpoch}
 	if member, epoch := c.protocol.identity(); c.protocol.modern() {
@@ -197,7 +197,7 @@ func (c *client) commitRequest(partitions []namedPartition) *wire.CommitOffsets 
 	return q
 }
 
-// commitPartitions commits the positions of some partitions. It calls done() at the end, also after an error.
+// commitPartitions commits the positions of some partitions. It calls done at the end, also after an error.
 func (c *client) commitPartitions(partitions []namedPartition, done func()) {
 	q := c.commitRequest(partitions)
 	if len(q.Offsets) == 0 {
@@ -253,7 +253,7 @@ func (c *client) sendZombieCommit() {
 	})
 }
 
-// crash() stops a client without LeaveGroup.
+// crash stops a client without LeaveGroup.
 func (c *client) crash() {
 	c.note("crashes")
 	c.sendZombieCommit()

@@ -110,7 +110,7 @@ func (m *consumerMember) handleReply(r *wire.ConsumerHeartbeatReply) {
 	m.reconcile()
 }
 
-// reconcile() makes the client consume exactly the assigned partitions. The member first releases the other partitions,
+// reconcile makes the client consume exactly the assigned partitions. The member first releases the other partitions,
 // which takes as long as the application's callbacks. Then it consumes the new ones, and reports the result immediately.
 func (m *consumerMember) reconcile() {
 	if m.inCallback || !m.hasAssignment {
@@ -160,7 +160,7 @@ func (m *consumerMember) reconcile() {
 	}))
 }
 
-// refused() handles the error of a commit.
+// refused handles the error of a commit.
 func (m *consumerMember) refused(err error) {
 	if errors.Is(err, wire.UnknownMemberID) || errors.Is(err, wire.FencedMemberEpoch) || errors.Is(err, wire.FencedInstanceID) {
 		m.scheduleHeartbeat(m.w.Between(0, 50*time.Millisecond)) // the reply to the next heartbeat shows whether the member must join again

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type coordinator passes the events of one group to a group.Group, as the group's actor does in a broker. It holds
+// coordinator passes the events of one group to a group.Group, as the group's actor does in a broker. It holds
 // each answer back until all records that the group.Group has returned up to then are committed.
 type coordinator struct {
 	shard *shard
@@ -60,7 +60,7 @@ func (c *coordinator) handle(arrived *call) {
 	c.perform(c.group.Handle(request, arrived.id, c.shard.broker.image, c.shard.broker.clock()))
 }
 
-// cancel() handles a call whose connection has ended.
+// cancel handles a call whose connection has ended.
 func (c *coordinator) cancel(gone *call) {
 	if c.ended || c.calls[gone.id] != gone {
 		return
@@ -158,7 +158,7 @@ func (c *coordinator) tick() {
 	c.perform(e)
 }
 
-// crash() simulates a panic of the coordinator. The broker then loads all groups again, once all records in the log are
+// crash simulates a panic of the coordinator. The broker then loads all groups again, once all records in the log are
 // committed.
 func (c *coordinator) crash() {
 	w := c.world()
@@ -173,7 +173,7 @@ func (c *coordinator) stop() {
 	c.timer++
 }
 
-// end() answers all open calls with an error.
+// end answers all open calls with an error.
 func (c *coordinator) end(err error) {
 	if c.ended {
 		return

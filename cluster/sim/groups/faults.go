@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// fault() injects one of the faults that the seed has enabled.
+// fault injects one of the faults that the seed has enabled.
 func (w *World) fault() {
 	p := &w.profile
 	w.InjectOne(
@@ -26,7 +26,7 @@ func (w *World) fault() {
 	)
 }
 
-// kill() stops a broker, often the leader, and starts it again later. If this broker was the leader, a running broker is elected after a while.
+// kill stops a broker, often the leader, and starts it again later. If this broker was the leader, a running broker is elected after a while.
 func (w *World) kill() {
 	b := w.brokers[w.Random.IntN(len(w.brokers))]
 	if w.log.leader != nil && w.Chance(50) {
@@ -49,7 +49,7 @@ func (w *World) kill() {
 	})
 }
 
-// move() elects one of the running brokers as leader, possibly the present leader again.
+// move elects one of the running brokers as leader, possibly the present leader again.
 func (w *World) move() {
 	var up []*broker
 	for _, b := range w.brokers {
@@ -266,7 +266,7 @@ func (w *World) stopDuplicateInstances() {
 	w.removeDeadClients()
 }
 
-// heal() ends all faults, and makes sure that each group has a member.
+// heal ends all faults, and makes sure that each group has a member.
 func (w *World) heal() {
 	w.Calm = true
 	w.Note("world", "faults end")

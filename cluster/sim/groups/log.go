@@ -22,13 +22,13 @@ type offsetsLog struct {
 	ends      []int64 // ends of the batches appended in this epoch; an election keeps or loses each batch as a whole
 }
 
-// The type logged is a record with its offset. Compaction removes records and keeps the offsets of the others.
+// logged is a record with its offset. Compaction removes records and keeps the offsets of the others.
 type logged struct {
 	offset int64
 	record group.Record
 }
 
-// append() appends a batch for the leader of the given epoch. It commits the batch after a while, unless another epoch has
+// append appends a batch for the leader of the given epoch. It commits the batch after a while, unless another epoch has
 // begun by then. The batch may also be committed although the leader received an error.
 func (l *offsetsLog) append(epoch wire.LeaderEpoch, records []group.Record, done func(ok bool)) {
 	w := l.w
@@ -77,7 +77,7 @@ func (l *offsetsLog) commit(upTo int64) {
 	l.committed = max(l.committed, upTo)
 }
 
-// index() returns the position in l.records of the first record at or after an offset.
+// index returns the position in l.records of the first record at or after an offset.
 func (l *offsetsLog) index(offset int64) int {
 	i := len(l.records)
 	for i > 0 && l.records[i-1].offset >= offset {
@@ -86,7 +86,7 @@ func (l *offsetsLog) index(offset int64) int {
 	return i
 }
 
-// elect() begins a new epoch with another leader, or with the same one. The new leader has a prefix of the uncommitted records, and
+// elect begins a new epoch with another leader, or with the same one. The new leader has a prefix of the uncommitted records, and
 // commits this prefix.
 func (l *offsetsLog) elect(b *broker) {
 	w := l.w
@@ -115,7 +115,7 @@ func (l *offsetsLog) elect(b *broker) {
 	})
 }
 
-// compact() removes committed records that a later committed record replaces, and some of the tombstones.
+// compact removes committed records that a later committed record replaces, and some of the tombstones.
 func (l *offsetsLog) compact() {
 	w := l.w
 	w.stats.Compactions++

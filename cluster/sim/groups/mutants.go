@@ -14,7 +14,7 @@ import (
 // Mutant names a deliberate bug, which the simulation must detect. Each mutant disables one rule.
 type Mutant = play.Mutant
 
-// The variable Mutants describes these mutants.
+// Mutants describes these mutants.
 const (
 	AnswersAtOnce       Mutant = "answers-at-once"
 	GenerationNotLogged Mutant = "generation-not-logged"
@@ -120,7 +120,7 @@ func migrating(p *Profile) {
 	p.Kinds, p.Churn = [2]Kind{Migrating, EagerMigrating}, true
 }
 
-// The type mutation is the state that mutants need for a group.
+// mutation is the state that mutants need for a group.
 type mutation struct {
 	generation wire.GenerationID                   // present generation
 	epochs     map[wire.MemberID]wire.GenerationID // generation or epoch by member

@@ -13,7 +13,7 @@ import (
 // handled the request.
 var errDisconnected = errors.New("disconnected")
 
-// The type call is a request on its way to a broker, and its reply on the way back.
+// call is a request on its way to a broker, and its reply on the way back.
 type call struct {
 	client  *client
 	request wire.GroupRequest
@@ -29,7 +29,7 @@ type call struct {
 	acknowledged      map[namedPartition]knownOffset // for a FetchOffsets: offsets that were acknowledged before the client sent it
 }
 
-// ask() sends a request to the broker that the client believes to be the coordinator. onReply is called once, with the reply
+// ask sends a request to the broker that the client believes to be the coordinator. onReply is called once, with the reply
 // or an error.
 func (c *client) ask(q wire.GroupRequest, timeout time.Duration, onReply func(wire.GroupReply, error)) {
 	w := c.w
@@ -88,7 +88,7 @@ func (w *World) deliver(c *call, to *broker) {
 	w.At(0, to.process, func() { to.receive(c) })
 }
 
-// disconnect() ends the connection, because the client timed out or the network failed.
+// disconnect ends the connection, because the client timed out or the network failed.
 func (c *call) disconnect() {
 	if c.finished {
 		return
@@ -113,7 +113,7 @@ func (c *call) notifyCoordinator() {
 	})
 }
 
-// answer() sends a reply to the client.
+// answer sends a reply to the client.
 func (c *call) answer(b *broker, reply wire.GroupReply) {
 	w := c.client.w
 	if w.Traced() {
@@ -135,7 +135,7 @@ func (c *call) answer(b *broker, reply wire.GroupReply) {
 	})
 }
 
-// fail() answers a call with an error that does not come from group.Group, such as NOT_COORDINATOR. If err is nil, the broker
+// fail answers a call with an error that does not come from group.Group, such as NOT_COORDINATOR. If err is nil, the broker
 // is dead, and the connection closes.
 func (c *call) fail(b *broker, err error) {
 	w := c.client.w

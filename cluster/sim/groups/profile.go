@@ -36,7 +36,7 @@ type Profile struct {
 	// Faults that affect single requests, clocks and clients during the whole phase.
 	Lossy, Duplicates, Skew, SlowAppends, AppendsFail bool
 	SlowPolls, SlowCallbacks, Zombies                 bool
-	// Faults that happen now and then (see fault()).
+	// Faults that happen now and then (see fault).
 	Kill, Move, Restart, PauseBroker, PauseClient bool
 	Churn, Topics, Compact, Tools                 bool
 
@@ -85,7 +85,7 @@ func drawProfile(random *rand.Rand, focus Mutant) Profile {
 	return p
 }
 
-// configure() returns the configuration of the coordinators.
+// configure returns the configuration of the coordinators.
 func (w *World) configure() group.Config {
 	p := &w.profile
 	c := group.Default()
@@ -107,12 +107,12 @@ func (w *World) configure() group.Config {
 	return c
 }
 
-// heartbeat() returns the time until a classic member sends its next heartbeat.
+// heartbeat returns the time until a classic member sends its next heartbeat.
 func (p *Profile) heartbeat(w *World) time.Duration {
 	return w.Between(p.Heartbeat*9/10, p.Heartbeat)
 }
 
-// settled() returns how long the groups may take to become stable after the faults have ended. Slow actions that began during
+// settled returns how long the groups may take to become stable after the faults have ended. Slow actions that began during
 // the faults must end in this time, too.
 func (p *Profile) settled() time.Duration {
 	return 5*time.Second + 2*p.Session + 4*p.RebalanceTimeout

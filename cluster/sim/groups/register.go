@@ -13,7 +13,7 @@ import (
 // notCommitted is the log position of a commit that is not in the log.
 const notCommitted = -1
 
-// The type commit is one offset in a commit request of a client. The metadata of the offset is the id of the commit.
+// commit is one offset in a commit request of a client. The metadata of the offset is the id of the commit.
 type commit struct {
 	id            string
 	partition     namedPartition
@@ -23,7 +23,7 @@ type commit struct {
 	acceptedTopic wire.TopicID // id that the topic had when the coordinator accepted the record at this position
 }
 
-// The type accepted is a commit that a coordinator has accepted. A repeated commit is accepted again, possibly for a new
+// accepted is a commit that a coordinator has accepted. A repeated commit is accepted again, possibly for a new
 // topic with the same name.
 type accepted struct {
 	*commit
@@ -40,7 +40,7 @@ func (w *World) newCommit(p namedPartition, topic wire.TopicID, offset wire.Offs
 	}
 }
 
-// The type register has the state of the committed offset of one partition in a group.
+// register has the state of the committed offset of one partition in a group.
 type register struct {
 	namedPartition
 	acknowledged knownOffset // newest commit that a client knows to be committed
@@ -316,7 +316,7 @@ func (t *truth) checkReplay(c *coordinator) {
 // peekCall is the call id of requests that the checks pass to group.Group. The checks read the answer from the returned effects.
 const peekCall = 1 << 62
 
-// peek() passes a read-only request to a group.Group and returns the formatted reply.
+// peek passes a read-only request to a group.Group and returns the formatted reply.
 func (c *coordinator) peek(rules *group.Group, q wire.GroupRequest) string {
 	e := rules.Handle(q, peekCall, c.shard.broker.image, c.shard.broker.clock())
 	if len(e.Answers) != 1 || len(e.Records) != 0 {

@@ -141,7 +141,7 @@ func (w *World) checkUnconsumed(began time.Duration) {
 	}
 }
 
-// consumers() returns the number of clients that consume a partition.
+// consumers returns the number of clients that consume a partition.
 func (w *World) consumers(s groupPartition) (count int) {
 	for _, c := range w.clients {
 		if _, holds := c.holding(s.namedPartition); holds && c.group == s.group && c.alive() {
@@ -208,7 +208,7 @@ func (c *client) assignsInSteps() bool {
 	return classic && m.cooperative()
 }
 
-// incremental() reports whether the client keeps its partitions during a rebalance. Only eager classic members release
+// incremental reports whether the client keeps its partitions during a rebalance. Only eager classic members release
 // all of them.
 func (c *client) incremental() bool {
 	m, classic := c.protocol.(*classicMember)

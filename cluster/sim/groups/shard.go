@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type shard is the coordinator of all groups. It lasts while a broker leads the partition of the offsets topic in one epoch.
+// shard is the coordinator of all groups. It lasts while a broker leads the partition of the offsets topic in one epoch.
 // Like the actors of a broker, it loads the log and appends the records of the groups, one batch at a time. When an append fails,
 // the shard drops all groups and loads them again.
 type shard struct {
@@ -21,7 +21,7 @@ type shard struct {
 	appending    bool // the last append has not ended yet
 }
 
-// The type emission has the records that a group writes because of one event. They are appended together.
+// emission has the records that a group writes because of one event. They are appended together.
 type emission struct {
 	coordinator *coordinator
 	records     []group.Record
@@ -31,7 +31,7 @@ func newShard(b *broker, epoch wire.LeaderEpoch) *shard {
 	return &shard{broker: b, epoch: epoch, loading: true}
 }
 
-// load() waits until the log is committed up to its present end, and then replays the log.
+// load waits until the log is committed up to its present end, and then replays the log.
 func (s *shard) load() {
 	w := s.broker.w
 	upTo := w.log.end
@@ -87,7 +87,7 @@ func (s *shard) replay(upTo int64) {
 	}
 }
 
-// coordinator() returns the coordinator of a group, and creates it if necessary.
+// coordinator returns the coordinator of a group, and creates it if necessary.
 func (s *shard) coordinator(id wire.GroupID) *coordinator {
 	for _, c := range s.coordinators {
 		if c.id == id {
@@ -107,7 +107,7 @@ func (s *shard) topicsChanged() {
 	}
 }
 
-// flush() appends the records that were emitted since the last append.
+// flush appends the records that were emitted since the last append.
 func (s *shard) flush() {
 	if s.appending || s.ended || len(s.queue) == 0 {
 		return
@@ -158,7 +158,7 @@ func (s *shard) removeUnused() {
 	s.coordinators = kept
 }
 
-// reload() drops all groups and loads them again in the same epoch, after a failed append or a crash of a coordinator.
+// reload drops all groups and loads them again in the same epoch, after a failed append or a crash of a coordinator.
 func (s *shard) reload() {
 	b := s.broker
 	b.w.stats.Dropped++
@@ -167,7 +167,7 @@ func (s *shard) reload() {
 	b.load(s.epoch)
 }
 
-// end() stops all coordinators, and answers their open calls with err. If err is nil, the broker is dead, and the
+// end stops all coordinators, and answers their open calls with err. If err is nil, the broker is dead, and the
 // connections close without an answer.
 func (s *shard) end(err error) {
 	s.ended = true

@@ -11,7 +11,7 @@ import (
 // (ConsumerProtocolSubscription and ConsumerProtocolAssignment). Package group has another implementation of these formats.
 // The simulation checks that implementation against the one in this file.
 
-// The type subscription is the metadata of a member that joins.
+// subscription is the metadata of a member that joins.
 type subscription struct {
 	topics     []string
 	owned      []namedPartition
@@ -63,7 +63,7 @@ func appendPartitions(b []byte, partitions []namedPartition) []byte {
 	return b
 }
 
-// The type reader decodes the values that appendString and similar functions encode.
+// reader decodes the values that appendString and similar functions encode.
 type reader struct {
 	b   []byte
 	bad bool

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type image is a metadata image of the cluster. Each broker receives it after a delay of its own.
+// image is a metadata image of the cluster. Each broker receives it after a delay of its own.
 type image struct {
 	wire.Unsecured
 
@@ -25,7 +25,7 @@ type namedPartition struct {
 	partition int32
 }
 
-// with() returns the next image, after a change of the topics.
+// with returns the next image, after a change of the topics.
 func (i *image) with(change func([]wire.Topic) []wire.Topic) *image {
 	next := &image{version: i.version + 1, topics: change(slices.Clone(i.topics))}
 	slices.SortFunc(next.topics, func(a, b wire.Topic) int {
@@ -115,7 +115,7 @@ func (i *image) Partition(id wire.TopicID, partition int32) (wire.Partition, boo
 	return wire.Partition{Leader: 1, Replicas: replicas, ISR: replicas}, true
 }
 
-// partitions() returns all partitions of the selected topics.
+// partitions returns all partitions of the selected topics.
 func (i *image) partitions(subscribed func(string) bool) []namedPartition {
 	var all []namedPartition
 	for _, t := range i.topics {

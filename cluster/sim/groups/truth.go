@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type truth has the facts from all replies about one group: its members, their assignments and the committed offsets.
+// truth has the facts from all replies about one group: its members, their assignments and the committed offsets.
 // It checks that each new reply agrees with the earlier ones, even if they are from another coordinator. The coordinators
 // cannot read these facts.
 type truth struct {
@@ -36,7 +36,7 @@ type truth struct {
 	deleting     wire.GroupRequest // present request, if it is a DeleteOffsets or a DeleteGroup
 }
 
-// The type generation has the facts about one generation of a classic group.
+// generation has the facts about one generation of a classic group.
 type generation struct {
 	leader   wire.MemberID
 	plans    []assignmentPlan // assignments that the leader sent and that agree with all replies so far
@@ -58,7 +58,7 @@ func (i *assignmentPlan) partitionsOf(m wire.MemberID, instance string) []namedP
 	return i.static[instance]
 }
 
-// The type holder is the member that received a partition last.
+// holder is the member that received a partition last.
 type holder struct {
 	member wire.MemberID
 	epoch  wire.GenerationID
@@ -257,7 +257,7 @@ func (t *truth) ownedByOthers(m wire.MemberID, owned []namedPartition) bool {
 	})
 }
 
-// classic() reports whether the group is a classic group.
+// classic reports whether the group is a classic group.
 func (t *truth) classic() bool { return t.coordinator.group.Listed().Type == wire.ClassicGroup }
 
 // checkCommitDecision checks that only members of the present generation or epoch can commit offsets. Once another member has

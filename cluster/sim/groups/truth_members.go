@@ -86,7 +86,7 @@ func (t *truth) deadlinePassed(since time.Duration) bool {
 	return t.w.Now()-since >= t.w.profile.RebalanceTimeout-timerTolerance
 }
 
-// rebalancing() reports whether a classic group waits for its members.
+// rebalancing reports whether a classic group waits for its members.
 func (t *truth) rebalancing() bool {
 	return t.state == wire.GroupPreparingRebalance || t.state == wire.GroupCompletingRebalance
 }

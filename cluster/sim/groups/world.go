@@ -108,7 +108,7 @@ func (w *World) setImage(next *image) {
 	}
 }
 
-// elect() makes a broker the leader of the partition of the offsets topic, and informs all brokers.
+// elect makes a broker the leader of the partition of the offsets topic, and informs all brokers.
 func (w *World) elect(leader *broker) {
 	w.log.elect(leader)
 	epoch := w.log.epoch
@@ -124,7 +124,7 @@ func (w *World) elect(leader *broker) {
 	}
 }
 
-// truth() returns the facts from all replies about a group. For a new group, there are none yet.
+// truth returns the facts from all replies about a group. For a new group, there are none yet.
 func (w *World) truth(id wire.GroupID) *truth {
 	for _, t := range w.truths {
 		if t.id == id {

@@ -2,7 +2,7 @@ package play
 
 import "time"
 
-// The type event is a function that runs at a certain time. An event of a process is dropped when the process dies, and
+// event is a function that runs at a certain time. An event of a process is dropped when the process dies, and
 // waits while the process is paused.
 type event struct {
 	at      time.Duration // since the start of the simulation
@@ -15,7 +15,7 @@ func (e *event) before(o *event) bool {
 	return e.at < o.at || e.at == o.at && e.seq < o.seq
 }
 
-// The type schedule is a binary heap of events with the earliest first. It does not use container/heap, which would allocate
+// schedule is a binary heap of events with the earliest first. It does not use container/heap, which would allocate
 // an interface value for each event.
 type schedule struct{ heap []event }
 

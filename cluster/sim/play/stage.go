@@ -94,7 +94,7 @@ func (s *Stage) Until(end time.Duration) {
 	}
 }
 
-// Faults calls fault() at random intervals until Calm is set.
+// Faults calls fault at random intervals until Calm is set.
 func (s *Stage) Faults(every time.Duration, fault func()) {
 	s.At(s.Between(every/4, 2*every), nil, func() {
 		if s.Calm {
@@ -126,7 +126,7 @@ func (s *Stage) FaultOccurs(enabled bool, percent int) bool {
 	return enabled && !s.Calm && s.Chance(percent)
 }
 
-// Await runs events until check() returns "", which means that there is no problem. If check() still returns a problem after the
+// Await runs events until check returns "", which means that there is no problem. If check still returns a problem after the
 // time limit, Await reports this problem as a violation.
 func (s *Stage) Await(limit time.Duration, check func() string) {
 	const pause = 500 * time.Millisecond

@@ -135,7 +135,7 @@ func (s Simulator[Profile, Stats]) GivesSameRunEachTime(t *testing.T) {
 	}
 }
 
-// The type sum has the totals of many seeds.
+// sum has the totals of many seeds.
 type sum[Stats any] struct {
 	failed    []uint64
 	events    int64
@@ -143,7 +143,7 @@ type sum[Stats any] struct {
 	stats     Stats
 }
 
-// play() simulates seeds on all processors. The result does not depend on the number of processors.
+// play simulates seeds on all processors. The result does not depend on the number of processors.
 func (s Simulator[Profile, Stats]) play(focus, mutant play.Mutant, first, seeds uint64) (all sum[Stats]) {
 	var mu sync.Mutex
 	var workers sync.WaitGroup

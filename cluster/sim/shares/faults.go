@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// fault() injects one of the faults that the seed has enabled.
+// fault injects one of the faults that the seed has enabled.
 func (w *World) fault() {
 	w.InjectOne(
 		play.If(w.profile.Kill, w.kill),
@@ -23,7 +23,7 @@ func (w *World) fault() {
 
 func (w *World) somePartition() *partition { return w.partitions[w.Random.IntN(len(w.partitions))] }
 
-// kill() stops a broker if all brokers run. After a while, other brokers lead its partitions.
+// kill stops a broker if all brokers run. After a while, other brokers lead its partitions.
 func (w *World) kill() {
 	running := 0
 	for _, b := range w.brokers {
@@ -62,7 +62,7 @@ func (w *World) pause() {
 	}
 }
 
-// reset() creates the states of all partitions when the simulation starts, as the group's coordinator does for a new group.
+// reset creates the states of all partitions when the simulation starts, as the group's coordinator does for a new group.
 func (w *World) reset() {
 	w.stateEpoch++
 	for _, p := range w.partitions {
@@ -79,7 +79,7 @@ func (w *World) resetOne() {
 	})
 }
 
-// initialize() repeats a request until the share coordinator accepts it, or refuses it because of an old state epoch.
+// initialize repeats a request until the share coordinator accepts it, or refuses it because of an old state epoch.
 func (w *World) initialize(q *wire.InitializeShareState) {
 	w.states.ask(nil, q, func(s *wire.ShareState, _ uint64) {
 		if s == nil || s.Err != nil && wire.Code(s.Err) != wire.FencedStateEpoch {
@@ -88,7 +88,7 @@ func (w *World) initialize(q *wire.InitializeShareState) {
 	})
 }
 
-// compact() deletes some committed batches.
+// compact deletes some committed batches.
 func (w *World) compact() {
 	p := w.somePartition()
 	for i := range p.batches[:p.folded] {
@@ -99,7 +99,7 @@ func (w *World) compact() {
 	}
 }
 
-// retain() deletes the oldest records.
+// retain deletes the oldest records.
 func (w *World) retain() {
 	p := w.somePartition()
 	for _, b := range p.batches[:p.folded/2] {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type leader leads a partition, and takes the place of the replica actor. Its window has the records that the group is
+// leader leads a partition, and takes the place of the replica actor. Its window has the records that the group is
 // processing.
 type leader struct {
 	*partition
@@ -25,7 +25,7 @@ type leader struct {
 	due     time.Time
 }
 
-// The type request is a ShareFetch that waits for its answers.
+// request is a ShareFetch that waits for its answers.
 type request struct {
 	answer  func(*fetched)
 	reply   fetched
@@ -34,7 +34,7 @@ type request struct {
 	listed  share.Call // call with which the window received the acknowledgements in request.list
 }
 
-// The type fetched is the answer to a ShareFetch.
+// fetched is the answer to a ShareFetch.
 type fetched struct {
 	err      error // set if the broker does not lead the partition, or has not read the state yet
 	ackErr   error
@@ -46,7 +46,7 @@ func (l *leader) resign() {
 	l.window = nil
 }
 
-// begin() reads the group's state from the share coordinator, and opens the window.
+// begin reads the group's state from the share coordinator, and opens the window.
 func (l *leader) begin() {
 	if l.over {
 		return
@@ -76,7 +76,7 @@ func (l *leader) begin() {
 	})
 }
 
-// fetch() handles a ShareFetch: it first handles the acknowledgements, and then gives records to the member.
+// fetch handles a ShareFetch: it first handles the acknowledgements, and then gives records to the member.
 func (l *leader) fetch(m wire.MemberID, list []wire.AcknowledgedRecords, records int, answer func(*fetched)) {
 	if l.over || l.window == nil {
 		answer(&fetched{err: wire.NotLeaderOrFollower})
@@ -117,7 +117,7 @@ func (l *leader) fetch(m wire.MemberID, list []wire.AcknowledgedRecords, records
 	}
 }
 
-// cancel() ends a fetch whose member no longer waits for the answer.
+// cancel ends a fetch whose member no longer waits for the answer.
 func (l *leader) cancel(c share.Call) {
 	if l.window != nil {
 		l.window.Cancel(c, l.broker.now())
@@ -133,7 +133,7 @@ func (l *leader) call(r *request) share.Call {
 	return c
 }
 
-// leave() ends the share session of a member.
+// leave ends the share session of a member.
 func (l *leader) leave(id wire.MemberID) {
 	if l.window == nil {
 		return
@@ -143,7 +143,7 @@ func (l *leader) leave(id wire.MemberID) {
 	l.perform()
 }
 
-// perform() carries out the effects of the window.
+// perform carries out the effects of the window.
 func (l *leader) perform() {
 	w, window := l.w, l.window
 	e := window.Effects(l.broker.now())
@@ -232,7 +232,7 @@ func (l *leader) tick(window *share.Window, due time.Time) {
 	l.perform()
 }
 
-// reply() handles an answer of the window. It replies to the member once the window has given all answers for the request.
+// reply handles an answer of the window. It replies to the member once the window has given all answers for the request.
 func (l *leader) reply(a share.Answer) {
 	r := l.calls[a.Call]
 	delete(l.calls, a.Call)

@@ -5,7 +5,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type ledger has what really happened to the records of a partition. It checks each step against the invariants.
+// ledger has what really happened to the records of a partition. It checks each step against the invariants.
 type ledger struct {
 	*partition
 	exists  bool
@@ -15,7 +15,7 @@ type ledger struct {
 	records map[wire.Offset]*fate
 }
 
-// The type fate is what happened to a record.
+// fate is what happened to a record.
 type fate struct {
 	sent       int              // number of deliveries
 	deliveries int16            // highest committed number of deliveries
@@ -43,7 +43,7 @@ func (g *ledger) of(at wire.Offset) *fate {
 	return f
 }
 
-// observe() is called for each request to the share coordinator. By then, the log has committed all records on which the
+// observe is called for each request to the share coordinator. By then, the log has committed all records on which the
 // answer depends.
 func (w *World) observe(q wire.ShareStateRequest, answer *wire.ShareState) {
 	g := w.partitions[q.Share().Partition].ledger
@@ -72,7 +72,7 @@ func (g *ledger) initialized(q *wire.InitializeShareState) {
 	clear(g.records)
 }
 
-// read() checks the state that a new leader gets.
+// read checks the state that a new leader gets.
 func (g *ledger) read(q *wire.ReadShareState, s *wire.ShareState) {
 	if q.LeaderEpoch < g.leader {
 		g.w.Violate("leader %d reads the state of partition %d, although leader %d has read it", q.LeaderEpoch, g.number, g.leader)
@@ -95,7 +95,7 @@ func (g *ledger) read(q *wire.ReadShareState, s *wire.ShareState) {
 	}
 }
 
-// write() checks a change of the state.
+// write checks a change of the state.
 func (g *ledger) write(q *wire.WriteShareState) {
 	w := g.w
 	if q.LeaderEpoch < g.leader || q.StateEpoch != g.epoch {
@@ -118,7 +118,7 @@ func (g *ledger) write(q *wire.WriteShareState) {
 	}
 }
 
-// finish() makes the state of a record final. It checks that the group has finished with the record, or has reached the limit of
+// finish makes the state of a record final. It checks that the group has finished with the record, or has reached the limit of
 // deliveries.
 func (g *ledger) finish(at wire.Offset, f *fate) {
 	if f.final > 0 {
@@ -134,7 +134,7 @@ func (g *ledger) finish(at wire.Offset, f *fate) {
 	f.final = g.w.states.commits
 }
 
-// copied() is called when a leader has copied dead letters: those below the offset "next" are now in the dead letter
+// copied is called when a leader has copied dead letters: those below the offset "next" are now in the dead letter
 // topic. The parameter "state" is the state epoch that the leader had when it began to copy.
 func (g *ledger) copied(l *leader, state int32, dead []share.DeadLetters, next wire.Offset) {
 	if state != g.epoch {
@@ -148,7 +148,7 @@ func (g *ledger) copied(l *leader, state int32, dead []share.DeadLetters, next w
 	}
 }
 
-// deliver() checks records that a member gets.
+// deliver checks records that a member gets.
 func (g *ledger) deliver(l *leader, m wire.MemberID, acquired []wire.AcquiredRecords) {
 	w, now := g.w, l.broker.now().UnixMilli()
 	if l.state != g.epoch {
@@ -186,7 +186,7 @@ func (g *ledger) deliver(l *leader, m wire.MemberID, acquired []wire.AcquiredRec
 	}
 }
 
-// accept() handles acknowledgements that a leader has accepted. The parameter "start" is the first offset that the
+// accept handles acknowledgements that a leader has accepted. The parameter "start" is the first offset that the
 // leader's window had before these acknowledgements.
 func (g *ledger) accept(l *leader, start wire.Offset, m wire.MemberID, list []wire.AcknowledgedRecords) {
 	if l.window == nil || l.state != g.epoch {
@@ -220,7 +220,7 @@ func (g *ledger) accept(l *leader, start wire.Offset, m wire.MemberID, list []wi
 	}
 }
 
-// confirm() is called when a leader confirms the acknowledgements of a member as stored. It checks that these acknowledgements
+// confirm is called when a leader confirms the acknowledgements of a member as stored. It checks that these acknowledgements
 // are committed.
 func (g *ledger) confirm(l *leader, list []wire.AcknowledgedRecords) {
 	if l.state != g.epoch {
@@ -236,7 +236,7 @@ func (g *ledger) confirm(l *leader, list []wire.AcknowledgedRecords) {
 	}
 }
 
-// leave() handles the end of a share session: the member no longer has the records that it got from this leader.
+// leave handles the end of a share session: the member no longer has the records that it got from this leader.
 func (g *ledger) leave(l *leader, m wire.MemberID) {
 	for _, f := range g.records {
 		if f.holder == m && f.from == l.opened {

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type member is a consumer of the group. After a crash, it starts again with another member id.
+// member is a consumer of the group. After a crash, it starts again with another member id.
 type member struct {
 	w       *World
 	number  int
@@ -18,7 +18,7 @@ type member struct {
 	held    []holding
 }
 
-// The type holding is a range of records that the member has received and not acknowledged.
+// holding is a range of records that the member has received and not acknowledged.
 type holding struct {
 	from    *partition
 	records wire.AcquiredRecords
@@ -31,7 +31,7 @@ func (m *member) start() {
 	m.w.At(0, m.process, m.round)
 }
 
-// crash() ends the process. Some leaders notice the crash because the connection breaks, the others when the locks on the records
+// crash ends the process. Some leaders notice the crash because the connection breaks, the others when the locks on the records
 // expire.
 func (m *member) crash() {
 	if m.process == nil || m.process.Dead {
@@ -48,7 +48,7 @@ func (m *member) crash() {
 	m.w.At(m.w.Between(100*time.Millisecond, 2*time.Second), nil, m.start)
 }
 
-// round() acknowledges the records of one partition that the member has processed, and fetches more records from this
+// round acknowledges the records of one partition that the member has processed, and fetches more records from this
 // partition.
 func (m *member) round() {
 	w := m.w
@@ -85,7 +85,7 @@ func (m *member) round() {
 	})
 }
 
-// outcome() decides at random how the member acknowledges records.
+// outcome decides at random how the member acknowledges records.
 func (m *member) outcome(r wire.AcquiredRecords) wire.AcknowledgedRecords {
 	a := wire.AcknowledgedRecords{First: r.First, Last: r.Last}
 	for at := r.First; at <= r.Last; at++ {

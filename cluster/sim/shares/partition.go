@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type partition simulates the results of replication, but not the logs of the followers. When the leader
+// partition simulates the results of replication, but not the logs of the followers. When the leader
 // changes, uncommitted batches may be lost, but committed ones remain until compaction or retention deletes them.
 type partition struct {
 	w         *World
@@ -28,7 +28,7 @@ type partition struct {
 	ledger  *ledger
 }
 
-// The type batch is a record batch of the log.
+// batch is a record batch of the log.
 type batch struct {
 	share.Batch
 	share.Source
@@ -37,7 +37,7 @@ type batch struct {
 	abort  bool // the transaction of the batch is aborted
 }
 
-// The type ended is an aborted transaction, with the offset of its marker.
+// ended is an aborted transaction, with the offset of its marker.
 type ended struct {
 	wire.AbortedTransaction
 	marker wire.Offset
@@ -57,7 +57,7 @@ func (p *partition) key() wire.ShareKey {
 	return wire.ShareKey{Group: group, TopicPartition: wire.TopicPartition{Topic: wire.TopicID{1}, Partition: p.number}}
 }
 
-// produce() appends a batch now and then, until the faults end.
+// produce appends a batch now and then, until the faults end.
 func (p *partition) produce() {
 	p.w.At(p.w.Between(time.Millisecond, p.w.profile.ProduceEvery), nil, func() {
 		if p.w.Calm {
@@ -87,7 +87,7 @@ func (p *partition) append(b batch) {
 	})
 }
 
-// commit() advances the high watermark.
+// commit advances the high watermark.
 func (p *partition) commit(end wire.Offset) {
 	p.committed = max(p.committed, end)
 	for ; p.folded < len(p.batches) && p.batches[p.folded].Last < p.committed; p.folded++ {
@@ -115,7 +115,7 @@ func (p *partition) commit(end wire.Offset) {
 	}
 }
 
-// stable() returns the last stable offset at a given high watermark.
+// stable returns the last stable offset at a given high watermark.
 func (p *partition) stable(limit wire.Offset) wire.Offset {
 	for _, first := range p.open {
 		limit = min(limit, first)
@@ -123,7 +123,7 @@ func (p *partition) stable(limit wire.Offset) wire.Offset {
 	return limit
 }
 
-// read() returns the next batches from an offset on, as a fetch would.
+// read returns the next batches from an offset on, as a fetch would.
 func (p *partition) read(from wire.Offset) (batches []share.Batch, sources []share.Source) {
 	for _, b := range p.batches[p.index(from):] {
 		if b.lost {
@@ -137,13 +137,13 @@ func (p *partition) read(from wire.Offset) (batches []share.Batch, sources []sha
 	return batches, sources
 }
 
-// index() returns the index of the batch that contains an offset.
+// index returns the index of the batch that contains an offset.
 func (p *partition) index(at wire.Offset) int {
 	i, _ := slices.BinarySearchFunc(p.batches, at, func(b batch, at wire.Offset) int { return int(b.Last - at) })
 	return i
 }
 
-// wanted() returns whether the group must process the record at an offset.
+// wanted returns whether the group must process the record at an offset.
 func (p *partition) wanted(at wire.Offset) bool {
 	i := p.index(at)
 	if at < p.start || i >= len(p.batches) {
@@ -153,7 +153,7 @@ func (p *partition) wanted(at wire.Offset) bool {
 	return !b.lost && !b.Marker && (!b.abort || !p.w.profile.Committed)
 }
 
-// elect() makes a broker the leader in a new epoch. Uncommitted batches can get lost.
+// elect makes a broker the leader in a new epoch. Uncommitted batches can get lost.
 func (p *partition) elect() {
 	w := p.w
 	w.stats.Elections++

@@ -28,7 +28,7 @@ type Profile struct {
 	// Faults that affect single messages and records during the whole phase with faults. The fault Late repeats a request
 	// after up to 4 s, and the fault Slow delays a message. With the fault Failures, members do not accept some of their records.
 	Lossy, Late, Slow, SlowMembers, Failures bool
-	// Faults that happen now and then (see fault()). The faults Kill and Pause affect brokers, and Crash affects members. The
+	// Faults that happen now and then (see fault). The faults Kill and Pause affect brokers, and Crash affects members. The
 	// fault Move elects another leader, and Reset moves the start offset of the group. The faults Compact and Retain delete records.
 	Kill, Move, Crash, Pause, Reset, Compact, Retain bool
 }
@@ -53,7 +53,7 @@ func drawProfile(random *rand.Rand, focus Mutant) Profile {
 	return p
 }
 
-// config() returns the configuration of the group's windows.
+// config returns the configuration of the group's windows.
 func (p *Profile) config() share.Config {
 	c := share.DefaultConfig()
 	c.MaxLocks, c.MaxDeliveries, c.LockDuration, c.DeadLetters = p.Locks, p.Deliveries, p.Lock, p.DeadLetters

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// heal() ends the faults and all transactions.
+// heal ends the faults and all transactions.
 func (w *World) heal() {
 	w.Calm = true
 	for _, b := range w.brokers {

@@ -18,7 +18,7 @@ type stateLog struct {
 	commits uint64 // number of committed batches
 }
 
-// The type shard is a share coordinator. It takes the place of the actor in package actors/share.
+// shard is a share coordinator. It takes the place of the actor in package actors/share.
 type shard struct {
 	*stateLog
 	broker  *broker
@@ -38,7 +38,7 @@ type stateBatch struct {
 	answers      []func(commit uint64) // callbacks that answer the requests
 }
 
-// elect() makes a broker the coordinator.
+// elect makes a broker the coordinator.
 func (s *stateLog) elect() {
 	s.epoch++
 	b := s.w.alive()
@@ -61,8 +61,8 @@ func (s *shard) load() {
 	}
 }
 
-// ask() sends a request to the share coordinator, and calls answered() with the answer, and with the number of the last
-// commit on which the answer depends. If no answer arrives, answered() gets nil.
+// ask sends a request to the share coordinator, and calls answered with the answer, and with the number of the last
+// commit on which the answer depends. If no answer arrives, answered gets nil.
 func (s *stateLog) ask(from *play.Process, q wire.ShareStateRequest, answered func(s *wire.ShareState, commit uint64)) {
 	type answer struct {
 		state  *wire.ShareState
@@ -103,7 +103,7 @@ func (s *shard) handle(q wire.ShareStateRequest, answer func(*wire.ShareState, u
 	s.flush()
 }
 
-// flush() appends the first batch of the queue. The batch can be committed even if the coordinator dies before it learns of the
+// flush appends the first batch of the queue. The batch can be committed even if the coordinator dies before it learns of the
 // commit.
 func (s *shard) flush() {
 	if s.busy || len(s.queue) == 0 {
@@ -150,7 +150,7 @@ func (s *shard) commit(b *stateBatch) uint64 {
 	return s.commits
 }
 
-// The type image is a metadata image in which all topics exist.
+// image is a metadata image in which all topics exist.
 type image struct{ wire.View }
 
 // Partition implements wire.View.

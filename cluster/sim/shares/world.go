@@ -29,10 +29,10 @@ type World struct {
 // Result is the result of the simulation with one seed.
 type Result = play.Result[Profile, Stats]
 
-// The constant group is the name of the share group.
+// group is the name of the share group.
 const group = "queue"
 
-// The constant recovery is the time limit for the group to process all records, counted from the end of the faults.
+// recovery is the time limit for the group to process all records, counted from the end of the faults.
 const recovery = 60 * time.Second
 
 // Run simulates one seed to its end, or to the first violation. The parameter "mutant" disables one rule. The parameter "focus"
@@ -78,7 +78,7 @@ func (w *World) delay() time.Duration {
 	return w.Between(100*time.Microsecond, 3*time.Millisecond)
 }
 
-// The type broker is a machine with its own clock, and the broker process on it.
+// broker is a machine with its own clock, and the broker process on it.
 type broker struct {
 	w       *World
 	name    string
@@ -88,7 +88,7 @@ type broker struct {
 
 func (b *broker) now() time.Time { return play.Epoch.Add(b.w.Now() + b.skew) }
 
-// alive() returns a running broker.
+// alive returns a running broker.
 func (w *World) alive() *broker {
 	for {
 		if b := w.brokers[w.Random.IntN(len(w.brokers))]; !b.process.Dead {
@@ -97,8 +97,8 @@ func (w *World) alive() *broker {
 	}
 }
 
-// call() delivers a request to a process, and then the answer to the sender. If no answer arrives within requestTimeout,
-// answered() gets false. Some requests arrive a second time, up to 4 s later.
+// call delivers a request to a process, and then the answer to the sender. If no answer arrives within requestTimeout,
+// answered gets false. Some requests arrive a second time, up to 4 s later.
 func call[R any](w *World, from, to *play.Process, handle func(answer func(R)), answered func(R, bool)) {
 	finished := false
 	finish := func(r R, ok bool) {

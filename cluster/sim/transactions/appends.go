@@ -7,12 +7,12 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type appends is the queue of a coordinator's uncommitted batches, as in package actors/coordinator. An ordinary batch
+// appends is the queue of a coordinator's uncommitted batches, as in package actors/coordinator. An ordinary batch
 // waits until all batches before it are committed. A transactional batch or a marker waits only for the ordinary batches
 // before it.
 type appends struct {
 	leader *leader
-	// fail() makes the coordinator load its partition again. It is called after each failed append of an ordinary batch. After
+	// fail makes the coordinator load its partition again. It is called after each failed append of an ordinary batch. After
 	// a failed append of a transactional batch or marker, it is called only if the log may have the batch.
 	fail  func()
 	queue []*emission
@@ -20,27 +20,27 @@ type appends struct {
 	over  bool
 }
 
-// The type emission is a batch that a coordinator appends.
+// emission is a batch that a coordinator appends.
 type emission struct {
 	records []record
 	of      *wire.TransactionalCommit // the transaction of the records; nil for an ordinary batch
 	marker  *wire.TransactionMarker   // the marker to append instead of records, or nil
 	settled bool
 	err     error
-	// then() is called with nil after the append, or with an error if the log has refused the batch. After appends.fail, it
+	// then is called with nil after the append, or with an error if the log has refused the batch. After appends.fail, it
 	// is not called.
 	then []func(error)
 }
 
 func (e *emission) transactional() bool { return e.of != nil || e.marker != nil }
 
-// emit() appends a batch.
+// emit appends a batch.
 func (a *appends) emit(e *emission) {
 	a.queue = append(a.queue, e)
 	a.flush()
 }
 
-// after() calls then() once all batches in the queue are committed or refused.
+// after calls then once all batches in the queue are committed or refused.
 func (a *appends) after(then func()) {
 	if len(a.queue) == 0 {
 		then()
@@ -82,7 +82,7 @@ func (a *appends) append(e *emission) {
 	l.produce(m)
 }
 
-// settle() handles the outcomes of the appends in the order of the queue. It stops at the first batch whose outcome is not
+// settle handles the outcomes of the appends in the order of the queue. It stops at the first batch whose outcome is not
 // known yet.
 func (a *appends) settle() {
 	for !a.over && a.sent > 0 && a.queue[0].settled {
@@ -110,8 +110,8 @@ func mayBeAppended(err error) bool {
 	}
 }
 
-// load() waits until the log is committed up to its present end. Then it calls replay() for each batch up to there.
-// Finally it calls loaded().
+// load waits until the log is committed up to its present end. Then it calls replay for each batch up to there.
+// Finally it calls loaded.
 func (a *appends) load(replay func(*batch), loaded func()) {
 	l, w := a.leader, a.leader.w
 	end := l.log.end

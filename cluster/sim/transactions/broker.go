@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type broker is a machine with its own clock, and the broker process on it, if one runs.
+// broker is a machine with its own clock, and the broker process on it, if one runs.
 type broker struct {
 	w       *World
 	id      wire.BrokerID
@@ -36,7 +36,7 @@ func (b *broker) start() {
 	}
 }
 
-// stop() kills the process. Its connections close.
+// stop kills the process. Its connections close.
 func (b *broker) stop() {
 	b.w.Note(b.name(), "is killed")
 	b.process.Dead = true
@@ -82,7 +82,7 @@ func (b *broker) updateImage(view *image) {
 	}
 }
 
-// find() returns the leader of a partition, or an error if this broker does not lead the partition.
+// find returns the leader of a partition, or an error if this broker does not lead the partition.
 func (b *broker) find(p wire.TopicNamePartition) (*leader, error) {
 	for _, l := range b.leading {
 		if l.TopicNamePartition == p {

@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/replica"
 )
 
-// compact() compacts the log of a coordinator up to some offset, as package storage does:
+// compact compacts the log of a coordinator up to some offset, as package storage does:
 //
 //   - only batches below the last stable offset are compacted
 //   - the records of aborted transactions are removed, and do not replace earlier records with the same key
@@ -54,7 +54,7 @@ func (c *compaction) followMarkers() {
 	}
 }
 
-// run() compacts the batches before the index upTo, and returns those that remain.
+// run compacts the batches before the index upTo, and returns those that remain.
 func (c *compaction) run(upTo int) (kept []*batch) {
 	for i, b := range c.batches[:upTo] {
 		for _, r := range b.records {

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type coordinator passes the requests for the transactional ids of one partition of the transactions topic to a
+// coordinator passes the requests for the transactional ids of one partition of the transactions topic to a
 // txn.Coordinator. It takes the place of the actor in package actors/transaction.
 type coordinator struct {
 	appends
@@ -43,7 +43,7 @@ func newCoordinator(l *leader) *coordinator {
 	return c
 }
 
-// restart() replaces a coordinator whose state may differ from the log.
+// restart replaces a coordinator whose state may differ from the log.
 func (c *coordinator) restart() {
 	c.w.stats.Restarts++
 	c.w.Note(c.leader.name(), "the coordinator on %s loads its partition again", c.leader.broker.name())
@@ -51,7 +51,7 @@ func (c *coordinator) restart() {
 	c.leader.beginShard()
 }
 
-// end() implements the interface shard.
+// end implements the interface shard.
 func (c *coordinator) end(why error) {
 	c.over = true
 	for _, id := range c.order {
@@ -82,7 +82,7 @@ func (c *coordinator) handle(q wire.TransactionRequest, answer func(wire.Transac
 	c.perform(c.rules.Handle(q, id, c.leader.broker.image, c.leader.broker.clock()))
 }
 
-// perform() carries out the effects that a method of txn.Coordinator has returned.
+// perform carries out the effects that a method of txn.Coordinator has returned.
 func (c *coordinator) perform(e txn.Effects) {
 	var held []func()
 	for _, a := range e.Answers {
@@ -220,7 +220,7 @@ func (l *leader) receiveMarker(m *wire.TransactionMarker, done func(error)) {
 	l.writeMarker(m, done)
 }
 
-// allocate() asks the controller for a producer id.
+// allocate asks the controller for a producer id.
 func (c *coordinator) allocate() {
 	b := c.leader.broker
 	c.w.At(c.w.delay(), c.leader.process, func() {
@@ -236,7 +236,7 @@ func (c *coordinator) allocate() {
 	})
 }
 
-// arm() makes sure that Tick is called at a deadline.
+// arm makes sure that Tick is called at a deadline.
 func (c *coordinator) arm(deadline time.Time) {
 	if deadline.IsZero() || !c.due.IsZero() && !deadline.Before(c.due) {
 		return
@@ -285,7 +285,7 @@ func coordinatorMoves(err error) bool {
 	return errors.Is(err, wire.NotCoordinator) || errors.Is(err, wire.CoordinatorLoadInProgress) || errors.Is(err, wire.CoordinatorNotAvailable)
 }
 
-// coordinate() handles a request to the coordinator of a transactional id.
+// coordinate handles a request to the coordinator of a transactional id.
 func (b *broker) coordinate(q wire.TransactionRequest, answer func(wire.TransactionReply, error)) {
 	for _, l := range b.leading {
 		c, ok := l.shard.(*coordinator)

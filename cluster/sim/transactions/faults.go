@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// fault() injects one of the faults that the seed has enabled.
+// fault injects one of the faults that the seed has enabled.
 func (w *World) fault() {
 	p := &w.profile
 	w.InjectOne(
@@ -38,7 +38,7 @@ func (w *World) somePartition() *partition {
 	}
 }
 
-// kill() stops a broker. After a while, other brokers lead its partitions.
+// kill stops a broker. After a while, other brokers lead its partitions.
 func (w *World) kill() {
 	b := w.brokers[w.Random.IntN(len(w.brokers))]
 	if b.process == nil {
@@ -70,7 +70,7 @@ func (w *World) electMissing(p *partition) {
 	}
 }
 
-// move() elects a leader for a random partition, possibly the present leader again.
+// move elects a leader for a random partition, possibly the present leader again.
 func (w *World) move() { w.elect(w.somePartition()) }
 
 func (w *World) restartCoordinator() {
@@ -99,7 +99,7 @@ func (w *World) pauseBroker() {
 	}
 }
 
-// stall() stops the replication of a partition for a while, so that many batches are not committed. Often a new leader is
+// stall stops the replication of a partition for a while, so that many batches are not committed. Often a new leader is
 // elected before the stall ends.
 func (w *World) stall() {
 	p := w.somePartition()
@@ -115,7 +115,7 @@ func (w *World) stall() {
 	}
 }
 
-// zombie() starts a second process of a program. The first process may pause, and continue after it was fenced.
+// zombie starts a second process of a program. The first process may pause, and continue after it was fenced.
 func (w *World) zombie() {
 	a := w.someProgram()
 	if len(a.runs) == 0 || len(a.runs) > 2 {
@@ -174,7 +174,7 @@ func (w *World) useTool() {
 	}
 }
 
-// heal() ends all faults except pauses: a paused process stays paused until the planned time. If a pause ended earlier, new
+// heal ends all faults except pauses: a paused process stays paused until the planned time. If a pause ended earlier, new
 // events would overtake the delayed ones.
 func (w *World) heal() {
 	w.Calm = true

@@ -65,7 +65,7 @@ func (s *groupShard) replay(b *batch) {
 	}
 }
 
-// find() returns a group, and creates it if necessary.
+// find returns a group, and creates it if necessary.
 func (s *groupShard) find(id wire.GroupID) *groupState {
 	for _, g := range s.groups {
 		if g.id == id {
@@ -95,7 +95,7 @@ func (s *groupShard) restart() {
 	s.leader.beginShard()
 }
 
-// end() implements shard.
+// end implements shard.
 func (s *groupShard) end(why error) {
 	s.over = true
 	for _, g := range s.groups {
@@ -108,7 +108,7 @@ func (s *groupShard) end(why error) {
 	}
 }
 
-// writeMarker appends the marker that ends a transaction. It calls done() after the groups have applied the marker, or with an error.
+// writeMarker appends the marker that ends a transaction. It calls done after the groups have applied the marker, or with an error.
 func (s *groupShard) writeMarker(m *wire.TransactionMarker, done func(error)) {
 	if s.loading || s.over {
 		done(wire.CoordinatorLoadInProgress)
@@ -242,7 +242,7 @@ func recordsOf(emitted []group.Record) []record {
 	return records
 }
 
-// arm() makes sure that Tick is called at a deadline.
+// arm makes sure that Tick is called at a deadline.
 func (g *groupState) arm(deadline time.Time) {
 	if deadline.IsZero() || !g.due.IsZero() && !deadline.Before(g.due) {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type image is a metadata image of the cluster. Each broker receives it after a delay of its own.
+// image is a metadata image of the cluster. Each broker receives it after a delay of its own.
 type image struct {
 	wire.Unsecured
 
@@ -21,7 +21,7 @@ type topic struct {
 	leaders []*leader // by partition; nil while there is none
 }
 
-// create() returns the next image, with a new topic.
+// create returns the next image, with a new topic.
 func (i *image) create(name string, partitions int32) *image {
 	next := &image{version: i.version + 1, topics: slices.Clone(i.topics)}
 	var id wire.TopicID
@@ -35,12 +35,12 @@ func (i *image) create(name string, partitions int32) *image {
 	return next
 }
 
-// remove() returns the next image, which lacks the topic with this name.
+// remove returns the next image, which lacks the topic with this name.
 func (i *image) remove(name string) *image {
 	return &image{version: i.version + 1, topics: slices.DeleteFunc(slices.Clone(i.topics), func(t topic) bool { return t.Name == name })}
 }
 
-// lead() returns the next image, with another leader of a partition.
+// lead returns the next image, with another leader of a partition.
 func (i *image) lead(p *partition, l *leader) *image {
 	next := &image{version: i.version + 1, topics: slices.Clone(i.topics)}
 	t := next.find(p.topic)

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type leader leads a partition in one epoch. It takes the place of the replica actor, and appends the batches that
+// leader leads a partition in one epoch. It takes the place of the replica actor, and appends the batches that
 // replica.Producers and replica.Guards accept. A replaced leader continues with its own log until its broker receives
 // the new metadata image, but can commit nothing.
 type leader struct {
@@ -31,19 +31,19 @@ type leader struct {
 	shard shard // nil unless the partition belongs to an internal topic
 }
 
-// The type shard is a coordinator of transactions or groups, which stores its state in one partition of an internal topic.
+// shard is a coordinator of transactions or groups, which stores its state in one partition of an internal topic.
 type shard interface {
-	// end() stops the coordinator, and answers its clients.
+	// end stops the coordinator, and answers its clients.
 	end(why error)
 }
 
-// The type waiting is a batch that is answered once the high watermark has passed it.
+// waiting is a batch that is answered once the high watermark has passed it.
 type waiting struct {
 	end  wire.Offset
 	done func(error)
 }
 
-// The type produce is a request to append a batch. If the field "enlists" is true, the leader appends nothing. The leader then only makes sure that the
+// produce is a request to append a batch. If the field "enlists" is true, the leader appends nothing. The leader then only makes sure that the
 // transaction includes this partition. A coordinator of groups sends such a request before it appends the offsets of a
 // transaction.
 type produce struct {
@@ -100,7 +100,7 @@ func (l *leader) recoverProducers() {
 	l.guards = replica.NewGuards[*produce](l.producers, l.w.profile.MaxGuarded)
 }
 
-// account() updates the state of the producers after a batch.
+// account updates the state of the producers after a batch.
 func (l *leader) account(b *batch) (ended replica.Ended, hadRecords bool) {
 	now := l.broker.clock().UnixMilli()
 	if b.marker != nil {
@@ -131,7 +131,7 @@ func (l *leader) resign(why error) {
 	}
 }
 
-// produce() handles a request as the replica actor does.
+// produce handles a request as the replica actor does.
 func (l *leader) produce(m *produce) {
 	if l.over {
 		m.done(wire.NotLeaderOrFollower)
@@ -195,7 +195,7 @@ func (l *leader) append(m *produce) {
 	l.w.At(l.commitTime(), l.process, func() { l.commit(l, b.next()) })
 }
 
-// snapshot() returns the state of the producers for a snapshot.
+// snapshot returns the state of the producers for a snapshot.
 func (l *leader) snapshot() []wire.ProducerBatch {
 	batches := l.producers.Snapshot()
 	if l.w.mutant == SnapshotForgetsOpen {
@@ -206,7 +206,7 @@ func (l *leader) snapshot() []wire.ProducerBatch {
 	return batches
 }
 
-// await() calls done() as soon as the high watermark is at or above an offset.
+// await calls done as soon as the high watermark is at or above an offset.
 func (l *leader) await(end wire.Offset, done func(error)) {
 	if end <= l.highWatermark {
 		done(nil)
@@ -215,7 +215,7 @@ func (l *leader) await(end wire.Offset, done func(error)) {
 	l.waiting = append(l.waiting, waiting{end, done})
 }
 
-// advance() moves the high watermark, and answers the batches below it.
+// advance moves the high watermark, and answers the batches below it.
 func (l *leader) advance(to wire.Offset) {
 	l.highWatermark = max(l.highWatermark, to)
 	var ready []waiting
@@ -233,7 +233,7 @@ func (l *leader) advance(to wire.Offset) {
 	}
 }
 
-// guard() asks replica.Guards whether a transactional batch can be appended. It returns true if the batch must first wait until
+// guard asks replica.Guards whether a transactional batch can be appended. It returns true if the batch must first wait until
 // the coordinator has confirmed the transaction.
 func (l *leader) guard(m *produce) (held bool, err error) {
 	b := m.Batch
@@ -260,7 +260,7 @@ func (l *leader) guard(m *produce) (held bool, err error) {
 	return admission.Held, err
 }
 
-// ask() asks the coordinator to add the partition to a transaction. In TransactionV1, the client has to add the partition, and the
+// ask asks the coordinator to add the partition to a transaction. In TransactionV1, the client has to add the partition, and the
 // coordinator only confirms that the partition belongs to the transaction.
 func (l *leader) ask(guard uint64, question *wire.AddPartitions) {
 	l.w.askCoordinator(l.broker, question, func(reply wire.TransactionReply, err error) {
@@ -289,7 +289,7 @@ func (l *leader) ask(guard uint64, question *wire.AddPartitions) {
 	})
 }
 
-// release() handles the batches that no longer wait for a coordinator.
+// release handles the batches that no longer wait for a coordinator.
 func (l *leader) release(released replica.Released[*produce]) {
 	for _, m := range released.Batches {
 		if released.Err != nil {
@@ -311,7 +311,7 @@ func (l *leader) checkMarker(m replica.Marker) error {
 	return l.producers.CheckMarker(m)
 }
 
-// writeMarker appends a marker, and calls done() as soon as the marker is committed.
+// writeMarker appends a marker, and calls done as soon as the marker is committed.
 func (l *leader) writeMarker(m *wire.TransactionMarker, done func(error)) {
 	l.produce(&produce{trusted: true, done: done, batch: &batch{
 		Batch: replica.Batch{Producer: m.Identity.Producer, Epoch: m.Identity.Epoch, Sequence: -1, Count: 1, Transactional: true, Version: m.Version},
@@ -321,13 +321,13 @@ func (l *leader) writeMarker(m *wire.TransactionMarker, done func(error)) {
 	}})
 }
 
-// The type fetched is what a consumer receives.
+// fetched is what a consumer receives.
 type fetched struct {
 	batches []*batch
 	aborted []wire.AbortedTransaction // sorted by first offset
 }
 
-// fetch() returns the batches from an offset up to the last stable offset. It also lists the aborted transactions that have some
+// fetch returns the batches from an offset up to the last stable offset. It also lists the aborted transactions that have some
 // of these batches.
 func (l *leader) fetch(from wire.Offset, maxBatches int) (f fetched) {
 	stable := l.stableEnd()

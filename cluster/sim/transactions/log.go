@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type partition simulates the results of replication, but not the logs of the followers. Committed batches are never lost.
+// partition simulates the results of replication, but not the logs of the followers. Committed batches are never lost.
 // When the leader changes, the last uncommitted batches, or all of them, may be lost. Package sim has the simulation with followers.
 //
 //	[ committed ............ )[ not committed yet ............)
@@ -28,7 +28,7 @@ type partition struct {
 	delivered []*batch                     // what consumers with read_committed have received
 }
 
-// The type batch is a record batch in a log.
+// batch is a record batch in a log.
 type batch struct {
 	replica.Batch
 	base    wire.Offset
@@ -39,12 +39,12 @@ type batch struct {
 	stable bool // the marker of the batch's transaction is committed
 }
 
-// The type record is a record of an internal topic. A nil value makes it a tombstone.
+// record is a record of an internal topic. A nil value makes it a tombstone.
 type record struct{ Key, Value []byte }
 
 func (b *batch) next() wire.Offset { return b.base + wire.Offset(b.Count) }
 
-// The type log is the log of one replica, with its index of aborted transactions and its producer snapshots.
+// log is the log of one replica, with its index of aborted transactions and its producer snapshots.
 type log struct {
 	batches   []*batch
 	end       wire.Offset
@@ -52,13 +52,13 @@ type log struct {
 	snapshots []snapshot      // of the state of producers, oldest first
 }
 
-// The type snapshot has the state of the producers after all batches below an offset.
+// snapshot has the state of the producers after all batches below an offset.
 type snapshot struct {
 	at        wire.Offset
 	producers []wire.ProducerBatch
 }
 
-// truncated() returns a copy of the log up to an offset.
+// truncated returns a copy of the log up to an offset.
 func (l *log) truncated(end wire.Offset, mutant Mutant) *log {
 	kept := &log{end: end}
 	kept.batches = slices.Clone(l.batches[:l.index(end)])
@@ -75,13 +75,13 @@ func (l *log) truncated(end wire.Offset, mutant Mutant) *log {
 	return kept
 }
 
-// index() returns the index of the first batch at or after an offset.
+// index returns the index of the first batch at or after an offset.
 func (l *log) index(offset wire.Offset) int {
 	i, _ := slices.BinarySearchFunc(l.batches, offset, func(b *batch, offset wire.Offset) int { return int(b.base - offset) })
 	return i
 }
 
-// elect() begins a new epoch with a random leader, possibly the same one again. The new leader's log ends after a random
+// elect begins a new epoch with a random leader, possibly the same one again. The new leader's log ends after a random
 // uncommitted batch, or has only the committed batches.
 func (w *World) elect(p *partition) {
 	var up []*broker
@@ -118,7 +118,7 @@ func (w *World) elect(p *partition) {
 	w.setImage(w.image.lead(p, p.leader))
 }
 
-// commit() commits the log of a leader up to an offset, unless another leader has been elected.
+// commit commits the log of a leader up to an offset, unless another leader has been elected.
 func (p *partition) commit(l *leader, upTo wire.Offset) {
 	if !l.isPresent() {
 		return

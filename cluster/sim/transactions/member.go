@@ -8,9 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type member consumes the input topic in a group of the consumer protocol (KIP-848). Its producer commits the
-// offsets in the same transactions as the output. Programs that only write have a nil member, whose methods reconcile(),
-// identify() and ended() do nothing.
+// member consumes the input topic in a group of the consumer protocol (KIP-848). Its producer commits the
+// offsets in the same transactions as the output. Programs that only write have a nil member, whose methods reconcile,
+// identify and ended do nothing.
 type member struct {
 	p           *producer
 	id          wire.MemberID
@@ -21,7 +21,7 @@ type member struct {
 	owned       []*share // sorted by partition
 }
 
-// The type share is a partition that a member owns.
+// share is a partition that a member owns.
 type share struct {
 	partition int32
 	known     bool        // whether the group has returned the position
@@ -35,7 +35,7 @@ func newMember(p *producer) *member {
 	return m
 }
 
-// join() makes the next heartbeat join the group with a new id. With the old id, a new group with the same
+// join makes the next heartbeat join the group with a new id. With the old id, a new group with the same
 // name could accept a late commit of the removed member, because the epochs of a new group begin at 1 again.
 func (m *member) join() {
 	m.incarnation++
@@ -43,7 +43,7 @@ func (m *member) join() {
 	m.epoch, m.owned, m.target = wire.MemberJoins, nil, nil
 }
 
-// heartbeat() reports to the group which partitions the member owns, and receives those that it should own.
+// heartbeat reports to the group which partitions the member owns, and receives those that it should own.
 func (m *member) heartbeat() {
 	p, w := m.p, m.p.w
 	topic, _ := w.image.Topic(inputTopic)
@@ -78,7 +78,7 @@ func (m *member) heartbeat() {
 	})
 }
 
-// reconcile() takes and releases partitions, unless a transaction is in progress. While a heartbeat has no reply, reconcile() takes no
+// reconcile takes and releases partitions, unless a transaction is in progress. While a heartbeat has no reply, reconcile takes no
 // partitions: the heartbeat does not list them as owned, so the group could assign them to other members.
 func (m *member) reconcile() {
 	if m == nil || m.p.present != nil {
@@ -96,7 +96,7 @@ func (m *member) reconcile() {
 	slices.SortFunc(m.owned, func(a, b *share) int { return int(a.partition - b.partition) })
 }
 
-// fetch() gets the position in a partition. If the previous owner of the partition has an open transaction, fetch repeats
+// fetch gets the position in a partition. If the previous owner of the partition has an open transaction, fetch repeats
 // the request until this transaction has ended.
 func (m *member) fetch(s *share) {
 	w := m.p.w
@@ -127,7 +127,7 @@ func (m *member) hasInput() bool {
 	return slices.ContainsFunc(m.owned, func(s *share) bool { return s.known })
 }
 
-// plan() chooses at random which input a transaction processes.
+// plan chooses at random which input a transaction processes.
 func (m *member) plan(t *transaction) {
 	w := m.p.w
 	topic, _ := w.image.Topic(inputTopic)
@@ -149,7 +149,7 @@ func (m *member) plan(t *transaction) {
 	}
 }
 
-// identify() sets the member epoch of a commit to the present epoch, which the group may have raised since the transaction
+// identify sets the member epoch of a commit to the present epoch, which the group may have raised since the transaction
 // began. This is correct, because the member releases no partitions during a transaction. If the group has removed the member
 // meanwhile, the commit keeps the id and the epoch of the removed member, and the group refuses it.
 func (m *member) identify(t *transaction, q *wire.CommitOffsets) {
@@ -158,7 +158,7 @@ func (m *member) identify(t *transaction, q *wire.CommitOffsets) {
 	}
 }
 
-// ended() advances the positions after a committed transaction. After an aborted transaction, it fetches the last
+// ended advances the positions after a committed transaction. After an aborted transaction, it fetches the last
 // committed positions.
 func (m *member) ended(t *transaction, commit bool) {
 	if m == nil || m.incarnation != t.incarnation {

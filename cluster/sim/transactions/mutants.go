@@ -10,7 +10,7 @@ import (
 // Mutant names a deliberate bug, which disables one rule.
 type Mutant = play.Mutant
 
-// The variable Mutants describes these mutants.
+// Mutants describes these mutants.
 const (
 	AnswerBeforeDecision      Mutant = "answer-before-decision-committed"
 	MarkerBeforeDecision      Mutant = "marker-before-decision-committed"

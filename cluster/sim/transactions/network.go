@@ -24,8 +24,8 @@ func (w *World) delay() time.Duration {
 	return w.Between(100*time.Microsecond, 3*time.Millisecond)
 }
 
-// call() sends a request to a broker, where handle() handles the request. Then answered() runs once in the sender's
-// process, with the reply, or with errDisconnected if no reply arrives. answered() does not run if the sender's process
+// call sends a request to a broker, where handle handles the request. Then answered runs once in the sender's
+// process, with the reply, or with errDisconnected if no reply arrives. answered does not run if the sender's process
 // has ended by then.
 func call[R any](w *World, from *play.Process, to *broker, timeout time.Duration, handle func(answer func(R, error)), answered func(R, error)) {
 	finished := false
@@ -61,7 +61,7 @@ func call[R any](w *World, from *play.Process, to *broker, timeout time.Duration
 	})
 }
 
-// late() delivers a second copy of a request after a random delay. In a real cluster, this happens if the client repeats a
+// late delivers a second copy of a request after a random delay. In a real cluster, this happens if the client repeats a
 // request on a new connection, and the broker still reads the first copy from the buffer of the old, broken connection.
 func (w *World) late(p wire.TopicNamePartition, handle func(l *leader)) {
 	w.stats.LateMessages++
@@ -77,8 +77,8 @@ func (w *World) late(p wire.TopicNamePartition, handle func(l *leader)) {
 	})
 }
 
-// send() delivers a message from one broker to another. Messages arrive in the order in which they were sent, as on one
-// connection. Then sent() runs once in the sender's process, with the reply, or with errDisconnected if no reply
+// send delivers a message from one broker to another. Messages arrive in the order in which they were sent, as on one
+// connection. Then sent runs once in the sender's process, with the reply, or with errDisconnected if no reply
 // arrives.
 func (b *broker) send(to wire.BrokerID, handle func(b *broker, answer func(*wire.WrittenMarkers)), sent func(*wire.WrittenMarkers, error)) {
 	w, from, receiver := b.w, b.process, b.w.brokers[to-1]

@@ -8,7 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type producer simulates one process of an application that has a transactional producer. It makes one transaction
+// producer simulates one process of an application that has a transactional producer. It makes one transaction
 // after the other, and reacts to errors as Kafka's Java client does. It repeats a request after a retriable error, and
 // aborts the transaction after most other errors. It ends if a coordinator has fenced it.
 type producer struct {
@@ -37,7 +37,7 @@ const coordinatorTimeout = 7 * time.Second
 
 func (p *producer) note(format string, args ...any) { p.w.Note(p.name, format, args...) }
 
-// refused() ends the process if the coordinator returns an error that a client cannot handle. Such an error is a violation,
+// refused ends the process if the coordinator returns an error that a client cannot handle. Such an error is a violation,
 // unless another process or a timeout may have fenced this process.
 func (p *producer) refused(err error) {
 	if !p.mayBeFenced {
@@ -55,7 +55,7 @@ func (p *producer) stop(why any) {
 	p.program.ended(p)
 }
 
-// ask() sends a request to the coordinator of the transactional id, and repeats it until the answer is final.
+// ask sends a request to the coordinator of the transactional id, and repeats it until the answer is final.
 func (p *producer) ask(q wire.TransactionRequest, on func(wire.TransactionReply, error)) {
 	w := p.w
 	again := func() { w.At(w.Between(10*time.Millisecond, 100*time.Millisecond), p.process, func() { p.ask(q, on) }) }
@@ -110,7 +110,7 @@ func mayEndNextTransaction(q wire.TransactionRequest) bool {
 	return ok && end.Version < wire.TransactionV2
 }
 
-// init() requests a producer id and epoch from the coordinator. To continue after an error, a producer sends its present
+// init requests a producer id and epoch from the coordinator. To continue after an error, a producer sends its present
 // identity.
 func (p *producer) init(present wire.ProducerIdentity) {
 	id := string(p.program.id)
@@ -128,7 +128,7 @@ func (p *producer) init(present wire.ProducerIdentity) {
 	})
 }
 
-// enter() starts to use an identity that the coordinator has returned. The sequences of each epoch begin at 0.
+// enter starts to use an identity that the coordinator has returned. The sequences of each epoch begin at 0.
 func (p *producer) enter(next wire.ProducerIdentity) {
 	if next != p.identity {
 		p.note("has producer id %d, epoch %d", next.Producer, next.Epoch)
@@ -136,7 +136,7 @@ func (p *producer) enter(next wire.ProducerIdentity) {
 	}
 }
 
-// begin() begins the next transaction after a while.
+// begin begins the next transaction after a while.
 func (p *producer) begin() {
 	w := p.w
 	p.present = nil
@@ -194,7 +194,7 @@ func (p *producer) addPartitions(t *transaction, then func()) {
 	})
 }
 
-// produce() sends all batches of a transaction, and then its offsets. The application may abort the transaction before
+// produce sends all batches of a transaction, and then its offsets. The application may abort the transaction before
 // the answers arrive.
 func (p *producer) produce(t *transaction) {
 	if p.w.Chance(5) {
@@ -217,7 +217,7 @@ func (p *producer) continueIfAcked(t *transaction) {
 	p.commitOffsets(t, func() { p.finish(t) })
 }
 
-// transmit() sends those batches of a stream that have no answer yet, in their order. A stream has the batches of a
+// transmit sends those batches of a stream that have no answer yet, in their order. A stream has the batches of a
 // transaction for one partition.
 func (p *producer) transmit(s *stream) {
 	w := p.w
@@ -274,14 +274,14 @@ func (p *producer) transmit(s *stream) {
 	}
 }
 
-// request() returns the request for a batch.
+// request returns the request for a batch.
 func (p *producer) request(s *sent, done func(error)) *produce {
 	return &produce{id: p.program.id, done: done, batch: &batch{sent: s, Batch: replica.Batch{
 		Producer: s.identity.Producer, Epoch: s.identity.Epoch, Sequence: s.sequence, Count: s.count, Transactional: true, Version: p.version,
 	}}}
 }
 
-// send() sends a batch. Batches arrive in the order in which they were sent. If the connection breaks, all later batches
+// send sends a batch. Batches arrive in the order in which they were sent. If the connection breaks, all later batches
 // on this connection are lost.
 func (p *producer) send(s *sent, to *broker, answered func(error)) {
 	w := p.w
@@ -356,7 +356,7 @@ func (p *producer) commitOffsets(t *transaction, then func()) {
 }
 
 // askGroup sends a request to the coordinator of groups. It repeats the request until the answer is final, or until
-// wanted() returns false.
+// wanted returns false.
 func (p *producer) askGroup(q wire.GroupRequest, wanted func() bool, on func(wire.GroupReply, error)) {
 	w := p.w
 	if !wanted() {
@@ -396,7 +396,7 @@ func (p *producer) askGroup(q wire.GroupRequest, wanted func() bool, on func(wir
 	}
 }
 
-// finish() commits the transaction after a pause. Sometimes it aborts the transaction instead, as an application may do.
+// finish commits the transaction after a pause. Sometimes it aborts the transaction instead, as an application may do.
 func (p *producer) finish(t *transaction) {
 	w := p.w
 	pause := w.Between(0, 50*time.Millisecond)
@@ -416,7 +416,7 @@ func (p *producer) finish(t *transaction) {
 	})
 }
 
-// abort() aborts the transaction. Batches may still be on their way.
+// abort aborts the transaction. Batches may still be on their way.
 func (p *producer) abort(t *transaction, why error) {
 	if t.over {
 		return

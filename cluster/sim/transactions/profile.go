@@ -63,7 +63,7 @@ func drawProfile(random *rand.Rand, focus Mutant) Profile {
 // abortInterval is the time between two searches for transactions that have taken too long.
 const abortInterval = time.Second
 
-// configure() sets the configuration of the coordinators.
+// configure sets the configuration of the coordinators.
 func (w *World) configure() {
 	w.config = txn.DefaultConfig()
 	w.config.AbortInterval = abortInterval

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type program is an application with a transactional id. Usually one process runs. If there are two, the older one is a
+// program is an application with a transactional id. Usually one process runs. If there are two, the older one is a
 // zombie, and the brokers must fence it.
 type program struct {
 	w        *World
@@ -34,7 +34,7 @@ func programID(number int) wire.TransactionalID {
 	return wire.TransactionalID(fmt.Sprintf("app%d", number))
 }
 
-// start() starts another process, which fences those that run already.
+// start starts another process, which fences those that run already.
 func (a *program) start() {
 	a.w.stats.Starts++
 	p := &producer{
@@ -52,14 +52,14 @@ func (a *program) start() {
 	p.init(noIdentity)
 }
 
-// The type begun is an event that may fence processes, such as an InitProducerID request or the timeout of a transaction. The
+// begun is an event that may fence processes, such as an InitProducerID request or the timeout of a transaction. The
 // coordinator may need several seconds to fence them.
 type begun struct {
 	by *producer // the process that the event does not fence; nil if it may fence every process
 	at time.Duration
 }
 
-// fence() marks all processes except one as possibly fenced by the coordinator.
+// fence marks all processes except one as possibly fenced by the coordinator.
 func (a *program) fence(except *producer) {
 	a.begun = append(a.begun, begun{except, a.w.Now()})
 	for _, p := range a.runs {
@@ -73,14 +73,14 @@ func (a *program) mayFence(p *producer) bool {
 	return slices.ContainsFunc(a.begun, func(b begun) bool { return b.by != p })
 }
 
-// crash() ends the newest process. Another one starts later, unless an older process still runs.
+// crash ends the newest process. Another one starts later, unless an older process still runs.
 func (a *program) crash() {
 	if len(a.runs) > 0 {
 		a.runs[len(a.runs)-1].stop("it crashes")
 	}
 }
 
-// ended() replaces a process that has ended, unless another one runs.
+// ended replaces a process that has ended, unless another one runs.
 func (a *program) ended(p *producer) {
 	a.runs = slices.DeleteFunc(a.runs, func(r *producer) bool { return r == p })
 	if len(a.runs) > 0 || a.w.closing {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type reader consumes a partition with read_committed.
+// reader consumes a partition with read_committed.
 type reader struct {
 	w        *World
 	from     *partition
@@ -53,7 +53,7 @@ func (r *reader) poll() {
 	})
 }
 
-// receive() skips the aborted transactions as Kafka's clients do.
+// receive skips the aborted transactions as Kafka's clients do.
 func (r *reader) receive(f fetched) {
 	skipped := make(map[wire.ProducerID]bool)
 	for _, b := range f.batches {

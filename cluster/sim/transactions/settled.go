@@ -9,10 +9,10 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The constant recovery is the time within which the clients must make progress again after the faults.
+// recovery is the time within which the clients must make progress again after the faults.
 const recovery = 20 * time.Second
 
-// settled() returns the time within which all transactions must end. This time starts when the clients have begun their last transactions.
+// settled returns the time within which all transactions must end. This time starts when the clients have begun their last transactions.
 func (p *Profile) settled() time.Duration { return p.Timeout + abortInterval + 10*time.Second }
 
 // checkProgress checks the commits since the faults ended. Each write-only program must have committed a transaction, and so must at
@@ -141,7 +141,7 @@ func (l *leader) compareWithLog() string {
 	return ""
 }
 
-// check() returns a problem if consumers have missed a batch of a committed transaction, or have received a batch of an
+// check returns a problem if consumers have missed a batch of a committed transaction, or have received a batch of an
 // aborted one. Otherwise it returns "".
 func (t *transaction) check() string {
 	for _, s := range t.streams {

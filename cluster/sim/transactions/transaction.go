@@ -6,7 +6,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type transaction is one transaction of a client, and what is known about its end.
+// transaction is one transaction of a client, and what is known about its end.
 type transaction struct {
 	w        *World
 	number   int
@@ -36,7 +36,7 @@ const (
 	aborted
 )
 
-// The type stream has the batches of a transaction for one partition.
+// stream has the batches of a transaction for one partition.
 type stream struct {
 	of      *transaction
 	to      *partition
@@ -46,7 +46,7 @@ type stream struct {
 	read    int // number of batches that consumers have received
 }
 
-// The type sent is a batch of a client.
+// sent is a batch of a client.
 type sent struct {
 	*stream
 	number   int // in its stream
@@ -57,13 +57,13 @@ type sent struct {
 	input    *input // input records from which the batch was produced, or nil
 }
 
-// The type input is a range of the records of the input topic.
+// input is a range of the records of the input topic.
 type input struct {
 	partition  int32
 	from, upTo wire.Offset
 }
 
-// plan() chooses at random what a transaction writes.
+// plan chooses at random what a transaction writes.
 func (t *transaction) plan() {
 	w := t.w
 	for range 1 + w.Random.IntN(3) {
@@ -77,7 +77,7 @@ func (t *transaction) plan() {
 	}
 }
 
-// add() adds a batch to the transaction.
+// add adds a batch to the transaction.
 func (t *transaction) add(to *partition, count int32, from *input) {
 	i := slices.IndexFunc(t.streams, func(s *stream) bool { return s.to == to })
 	if i < 0 {
@@ -118,7 +118,7 @@ func (w *World) ledgerCommit(number int) *wire.CommitOffsets {
 	}}}
 }
 
-// The type evidence shows how a transaction has ended.
+// evidence shows how a transaction has ended.
 type evidence struct {
 	what  string
 	batch *batch // the batch or marker that is the evidence; nil if the evidence is an answer to the client
@@ -131,7 +131,7 @@ func (e evidence) String() string {
 	return e.what + " " + e.batch.String()
 }
 
-// decided() stores evidence of how the transaction has ended. All evidence must agree.
+// decided stores evidence of how the transaction has ended. All evidence must agree.
 func (t *transaction) decided(commit bool, what string, b *batch) {
 	why := evidence{what, b}
 	found := aborted

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type truth has all transactions, and everything that was committed. It is for the checks, and the simulated brokers
+// truth has all transactions, and everything that was committed. It is for the checks, and the simulated brokers
 // cannot read it.
 type truth struct {
 	w            *World
@@ -59,7 +59,7 @@ func (t *truth) onAppended(l *leader, m *produce) {
 	}
 }
 
-// coordinator() returns the coordinator of a transactional id, or nil if it has not loaded its partition.
+// coordinator returns the coordinator of a transactional id, or nil if it has not loaded its partition.
 func (t *truth) coordinator(id wire.TransactionalID) *coordinator {
 	l := t.w.image.coordinatorOf(id)
 	if l == nil || !l.isPresent() {
@@ -71,7 +71,7 @@ func (t *truth) coordinator(id wire.TransactionalID) *coordinator {
 	return nil
 }
 
-// describe() returns the state of a transactional id.
+// describe returns the state of a transactional id.
 func (c *coordinator) describe(id wire.TransactionalID) *wire.TransactionDescription {
 	e := c.rules.Handle(&wire.DescribeTransaction{ID: id}, math.MaxInt64, c.leader.broker.image, c.leader.broker.clock())
 	return e.Answers[0].Reply.(*wire.TransactionDescription)
@@ -141,7 +141,7 @@ func (t *truth) onCommitted(p *partition, b *batch) {
 	}
 }
 
-// The type state is the state of a transaction in the log, with Kafka's numbers.
+// state is the state of a transaction in the log, with Kafka's numbers.
 type state byte
 
 const (
@@ -178,7 +178,7 @@ func (t *truth) onState(id string, value []byte) {
 	}
 }
 
-// The type offsets has the commits for one partition of a group, in the order of the log.
+// offsets has the commits for one partition of a group, in the order of the log.
 type offsets struct {
 	key       string
 	group     wire.GroupID
@@ -269,7 +269,7 @@ func (t *truth) checkOffsets(s *groupShard) {
 	}
 }
 
-// fetch() returns the offset of a partition of the input topic.
+// fetch returns the offset of a partition of the input topic.
 func (g *groupState) fetch(partition int32, stable bool) wire.FetchedOffset {
 	b := g.shard.leader.broker
 	e := g.rules.Handle(&wire.FetchOffsets{

@@ -27,7 +27,7 @@ type Broker struct {
 	frozen     *cluster // metadata that the broker keeps since Freeze was called; nil before
 }
 
-// The type cluster is the state that all brokers of one test share. So a record that one broker appends is immediately on all
+// cluster is the state that all brokers of one test share. So a record that one broker appends is immediately on all
 // brokers.
 type cluster struct {
 	wire.Unsecured
@@ -56,7 +56,7 @@ type topic struct {
 	partitions []*partition
 }
 
-// at() returns a partition. It returns nil if the topic or the partition does not exist.
+// at returns a partition. It returns nil if the topic or the partition does not exist.
 func (t *topic) at(index int32) *partition {
 	if t == nil || index < 0 || int(index) >= len(t.partitions) {
 		return nil
@@ -77,7 +77,7 @@ type partition struct {
 	aborted   []abortedTransaction // in the order of their markers
 }
 
-// The type parked has the isolation level of a waiting fetch, and an offset. The fetch wakes up once it can read the record at
+// parked has the isolation level of a waiting fetch, and an offset. The fetch wakes up once it can read the record at
 // this offset.
 type parked struct {
 	isolation wire.IsolationLevel
@@ -212,7 +212,7 @@ func (b *Broker) Corrupt(name string, index int32, batch int) {
 // Self returns the broker's id.
 func (b *Broker) Self() wire.BrokerID { return b.id }
 
-// find() returns a partition that this broker leads. The caller has locked the cluster.
+// find returns a partition that this broker leads. The caller has locked the cluster.
 func (b *Broker) find(id wire.TopicID, index int32, epoch wire.LeaderEpoch) (*partition, wire.LeaderHint, error) {
 	t := b.cluster.byID[id]
 	if t == nil {
@@ -285,7 +285,7 @@ func (p *partition) append(batch []byte) (wire.Offset, error) {
 	return p.store(&h, batch), nil
 }
 
-// store() writes a batch at the end of the partition.
+// store writes a batch at the end of the partition.
 func (p *partition) store(h *record.Header, batch []byte) wire.Offset {
 	batch = bytes.Clone(batch)
 	record.SetBaseOffset(batch, p.end)
@@ -297,7 +297,7 @@ func (p *partition) store(h *record.Header, batch []byte) wire.Offset {
 	return base
 }
 
-// sequence() checks the sequence number of an idempotent producer. For a duplicate it returns the base offset of the first
+// sequence checks the sequence number of an idempotent producer. For a duplicate it returns the base offset of the first
 // copy.
 func (p *partition) sequence(h *record.Header) (base wire.Offset, duplicate bool, err error) {
 	known := p.producers[h.Producer]

@@ -141,7 +141,7 @@ func (b *Broker) RemoveBroker(_ context.Context, req wire.RemoveBroker) (wire.Re
 	return wire.RemovedBroker{Done: true}, nil
 }
 
-// assigned() returns the replicas of a partition.
+// assigned returns the replicas of a partition.
 func (p *partition) assigned() []wire.BrokerID {
 	if p.replicas == nil {
 		return []wire.BrokerID{p.leader}
@@ -149,7 +149,7 @@ func (p *partition) assigned() []wire.BrokerID {
 	return p.replicas
 }
 
-// state() returns the partition as it is in the metadata.
+// state returns the partition as it is in the metadata.
 func (p *partition) state() wire.Partition {
 	s := wire.Partition{Leader: p.leader, LeaderEpoch: p.epoch, Replicas: p.assigned(), ISR: p.assigned()}
 	for _, id := range p.target {

@@ -7,7 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type memory is a wire.RecordFile in memory.
+// memory is a wire.RecordFile in memory.
 type memory struct{ *bytes.Reader }
 
 func (memory) Descriptor() (uintptr, bool) { return 0, false }

@@ -15,7 +15,7 @@ func (b *Broker) Forward() {
 	b.forwards = true
 }
 
-// leader() returns the broker that answers requests for a partition: its leader if b forwards requests, and b otherwise.
+// leader returns the broker that answers requests for a partition: its leader if b forwards requests, and b otherwise.
 func (b *Broker) leader(id wire.TopicID, index int32) *Broker {
 	b.mu.Lock()
 	forwards := b.forwards

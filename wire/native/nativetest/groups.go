@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type groups has the groups of the cluster. They use the consumer protocol (KIP-848): a member gets a partition only
+// groups has the groups of the cluster. They use the consumer protocol (KIP-848): a member gets a partition only
 // after the previous owner has released the partition. The session of a member ends only when the test calls Expire.
 type groups struct {
 	byID     map[wire.GroupID]*group
@@ -36,7 +36,7 @@ type member struct {
 	left     bool          // a static member that has left temporarily
 }
 
-// The type slot is a partition.
+// slot is a partition.
 type slot struct {
 	topic wire.TopicID
 	index int32
@@ -140,7 +140,7 @@ func (b *Broker) AskGroup(_ context.Context, q wire.GroupRequest) (wire.GroupRep
 	return nil, wire.InvalidRequest
 }
 
-// group() returns a group, and creates it if necessary.
+// group returns a group, and creates it if necessary.
 func (c *cluster) group(id wire.GroupID) *group {
 	g := c.groups.byID[id]
 	if g == nil {
@@ -193,7 +193,7 @@ func (c *cluster) heartbeat(q *wire.ConsumerHeartbeat) *wire.ConsumerHeartbeatRe
 	return reply
 }
 
-// taken() reports whether another member uses the instance id of the member that joins.
+// taken reports whether another member uses the instance id of the member that joins.
 func (g *group) taken(q *wire.ConsumerHeartbeat) bool {
 	for id, m := range g.members {
 		if q.Instance != "" && m.Instance == q.Instance && id != q.Member && !m.left {
@@ -203,7 +203,7 @@ func (g *group) taken(q *wire.ConsumerHeartbeat) bool {
 	return false
 }
 
-// join() adds a member. A static member gets the partitions of the previous member with the same instance id.
+// join adds a member. A static member gets the partitions of the previous member with the same instance id.
 func (c *cluster) join(g *group, q *wire.ConsumerHeartbeat) *member {
 	m := &member{assigned: make(map[slot]bool), revoked: make(map[slot]bool), outdated: true}
 	for id, before := range g.members {
@@ -224,7 +224,7 @@ func (c *cluster) join(g *group, q *wire.ConsumerHeartbeat) *member {
 	return m
 }
 
-// rebalance() computes the target assignments. It distributes the partitions round-robin. The members are sorted by client
+// rebalance computes the target assignments. It distributes the partitions round-robin. The members are sorted by client
 // id.
 func (c *cluster) rebalance(g *group) {
 	g.epoch++
@@ -263,7 +263,7 @@ func (m *member) subscribes(topic string) bool {
 	return m.Pattern != "" && err == nil && pattern.MatchString(topic)
 }
 
-// reconcile() revokes the partitions of a member that are not in its target. Once the member has released them, reconcile
+// reconcile revokes the partitions of a member that are not in its target. Once the member has released them, reconcile
 // assigns it the free partitions of its target.
 func (c *cluster) reconcile(g *group, m *member) {
 	target := make(map[slot]bool)

@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The type security has the users, ACLs and quotas of the cluster. They follow the same rules as in a real cluster.
+// security has the users, ACLs and quotas of the cluster. They follow the same rules as in a real cluster.
 type security struct {
 	image  *metadata.Image
 	index  uint64            // number of the last change
@@ -22,7 +22,7 @@ func newSecurity() security {
 	return s
 }
 
-// decide() carries out a command and returns its reply.
+// decide carries out a command and returns its reply.
 func (s *security) decide(command metadata.Command) any {
 	d := command.Decide(s.image, metadata.Env{})
 	if len(d.Records) > 0 {
@@ -36,7 +36,7 @@ func (s *security) decide(command metadata.Command) any {
 	return d.Reply
 }
 
-// decide() carries out a command and returns its reply. Several goroutines may call it at the same time.
+// decide carries out a command and returns its reply. Several goroutines may call it at the same time.
 func (c *cluster) decide(command metadata.Command) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()

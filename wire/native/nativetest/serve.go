@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/wire/native"
 )
 
-// Serve accepts connections until stop() is called, and serves them with s. All clients are anonymous clients of the listener
-// wire.DefaultListener. stop() returns the error of native.Server.Shutdown.
+// Serve accepts connections until stop is called, and serves them with s. All clients are anonymous clients of the listener
+// wire.DefaultListener. stop returns the error of native.Server.Shutdown.
 func Serve(s *native.Server, l net.Listener) (stop func(context.Context) error) {
 	var serving sync.WaitGroup
 	serving.Go(func() {

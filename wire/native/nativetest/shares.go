@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type shares has the share groups of the cluster. The rules are those of real brokers, and every write succeeds at
+// shares has the share groups of the cluster. The rules are those of real brokers, and every write succeeds at
 // once.
 type shares struct {
 	windows map[wire.ShareKey]*shareWindow
@@ -45,7 +45,7 @@ func (c *cluster) shareWindow(key wire.ShareKey) *shareWindow {
 	return w
 }
 
-// settle() carries out the effects that the rules have returned, and returns the answer to a call.
+// settle carries out the effects that the rules have returned, and returns the answer to a call.
 func (w *shareWindow) settle(call share.Call) share.Answer {
 	for {
 		e := w.Effects(now())

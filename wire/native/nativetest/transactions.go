@@ -12,7 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// The type transactions has the state of the transaction coordinator. The producer epoch grows after each transaction, as in
+// transactions has the state of the transaction coordinator. The producer epoch grows after each transaction, as in
 // wire.TransactionV2. The coordinator writes the markers and completes the transaction in one step, so no transaction is ever in the state
 // PrepareCommit or PrepareAbort.
 type transactions struct {
@@ -37,7 +37,7 @@ type abortedTransaction struct {
 const maxTransactionTimeout = 15 * time.Minute
 
 // InterceptTransactions makes the broker call f for each request to a transaction coordinator. The client gets the reply or the
-// error that f returns. The coordinator carries out the request only when f calls answer(), which returns the coordinator's
+// error that f returns. The coordinator carries out the request only when f calls answer, which returns the coordinator's
 // reply. So a test can simulate a lost request or a lost reply.
 func (b *Broker) InterceptTransactions(f func(q wire.TransactionRequest, answer func() wire.TransactionReply) (wire.TransactionReply, error)) {
 	b.cluster.mu.Lock()
@@ -106,7 +106,7 @@ func (b *Broker) transact(q wire.TransactionRequest) wire.TransactionReply {
 	return &wire.AddedPartitions{Err: wire.InvalidRequest}
 }
 
-// initialize() fences the former producer of a transactional id, and aborts its transaction.
+// initialize fences the former producer of a transactional id, and aborts its transaction.
 func (b *Broker) initialize(q *wire.InitProducerID) (wire.ProducerIdentity, error) {
 	c := b.cluster
 	timeout := time.Duration(q.TimeoutMillis) * time.Millisecond
@@ -157,7 +157,7 @@ func (c *cluster) endTransaction(q *wire.EndTransaction) (wire.ProducerIdentity,
 	return t.Identity, nil
 }
 
-// end() writes the markers of a transaction, applies or drops its offsets, and increments the producer epoch.
+// end writes the markers of a transaction, applies or drops its offsets, and increments the producer epoch.
 func (c *cluster) end(t *transaction, commit bool) {
 	t.Identity.Epoch++
 	for _, at := range t.Partitions {
@@ -175,7 +175,7 @@ func (c *cluster) end(t *transaction, commit bool) {
 	t.offsets, t.Partitions, t.Started = nil, nil, time.Time{}
 }
 
-// ongoing() returns the transaction of a producer, and begins one if none is open.
+// ongoing returns the transaction of a producer, and begins one if none is open.
 func (c *cluster) ongoing(id wire.TransactionalID, producer wire.ProducerIdentity) (*transaction, error) {
 	t := c.transactions.byID[id]
 	switch {
@@ -190,7 +190,7 @@ func (c *cluster) ongoing(id wire.TransactionalID, producer wire.ProducerIdentit
 	return t, nil
 }
 
-// enlist() adds the partition of a produce request to the transaction of the producer.
+// enlist adds the partition of a produce request to the transaction of the producer.
 func (c *cluster) enlist(p *wire.Produce) error {
 	h, _, _, err := record.Next(p.Batches)
 	if err != nil {
@@ -207,7 +207,7 @@ func (c *cluster) enlist(p *wire.Produce) error {
 	return nil
 }
 
-// pending() returns the offsets that the transaction will commit for a group.
+// pending returns the offsets that the transaction will commit for a group.
 func (t *transaction) pending(id wire.GroupID) map[wire.TopicNamePartition]wire.FetchedOffset {
 	if t.offsets == nil {
 		t.offsets = make(map[wire.GroupID]map[wire.TopicNamePartition]wire.FetchedOffset)
@@ -227,7 +227,7 @@ func (c *cluster) hasPending(id wire.GroupID, at wire.TopicNamePartition) bool {
 	return false
 }
 
-// mark() ends the transaction of a producer with a marker. It does nothing if no transaction is open.
+// mark ends the transaction of a producer with a marker. It does nothing if no transaction is open.
 func (p *partition) mark(producer wire.ProducerIdentity, m record.Marker) {
 	known := p.producers[producer.Producer]
 	if known == nil || !known.open {
@@ -242,7 +242,7 @@ func (p *partition) mark(producer wire.ProducerIdentity, m record.Marker) {
 	p.store(&h, batch)
 }
 
-// readable() returns the end of the records that consumers may read, exclusive.
+// readable returns the end of the records that consumers may read, exclusive.
 func (p *partition) readable(isolation wire.IsolationLevel) wire.Offset {
 	end := p.end
 	if isolation == wire.ReadCommitted {

@@ -66,7 +66,7 @@ func allExcept(rights []Right) []Right {
 	return slices.DeleteFunc(slices.Clone(All), func(r Right) bool { return slices.ContainsFunc(rights, r.implies) })
 }
 
-// implies() reports whether an ACL for r also allows another right.
+// implies reports whether an ACL for r also allows another right.
 func (r Right) implies(other Right) bool {
 	implying := []wire.Operation{other.Operation}
 	switch other.Operation {

@@ -42,7 +42,7 @@ func Valid(duration time.Duration, faults int) *chaos.Result {
 	return r
 }
 
-// fault() invents a fault that is over before the next one.
+// fault invents a fault that is over before the next one.
 func fault(random *rand.Rand, at, limit time.Duration) *chaos.Fault {
 	kind := chaos.Faults[random.IntN(len(chaos.Faults))]
 	gap := min(time.Duration(float64(150*time.Millisecond)*(1+random.ExpFloat64()*3)), limit*3/4)
@@ -56,7 +56,7 @@ func fault(random *rand.Rand, at, limit time.Duration) *chaos.Fault {
 	return f
 }
 
-// write() invents the records of a client. During a fault, half of the partitions acknowledge nothing.
+// write invents the records of a client. During a fault, half of the partitions acknowledge nothing.
 func write(r *chaos.Result, random *rand.Rand, client string) {
 	const interval = 20 * time.Millisecond // between two records to a partition
 	for partition := range int32(partitions) {

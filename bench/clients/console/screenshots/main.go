@@ -64,7 +64,7 @@ func run(ctx context.Context, out string, history time.Duration) error {
 	return shoot(b, cluster, out)
 }
 
-// shoot() takes each screenshot of the console in light and in dark colours.
+// shoot takes each screenshot of the console in light and in dark colours.
 func shoot(b *console.Browser, cluster *testbed.Cluster, out string) error {
 	take := func(name, path, text string, width, height int) {
 		b.Open("http://" + cluster.Members[0].Admin() + path)

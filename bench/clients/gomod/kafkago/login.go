@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/clients/gomod/driver"
 )
 
-// connection() returns the dialer and the addresses for a request, which may have a login.
+// connection returns the dialer and the addresses for a request, which may have a login.
 func (c *client) connection(r driver.Request) (dialer *kafka.Dialer, bootstrap []string, err error) {
 	dialer = &kafka.Dialer{Timeout: driver.Timeout, DualStack: true} // as kafka.DefaultDialer, with a longer timeout
 	l := r.Login

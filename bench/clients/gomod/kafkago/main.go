@@ -23,7 +23,7 @@ type client struct {
 	reader    *kafka.Reader // a member of a group, or nil before Join
 }
 
-// admin() returns a new client for each request, because a transport caches metadata for some seconds.
+// admin returns a new client for each request, because a transport caches metadata for some seconds.
 func (c *client) admin() *kafka.Client {
 	return &kafka.Client{Addr: kafka.TCP(c.bootstrap...), Timeout: driver.Timeout, Transport: &kafka.Transport{}}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/clients/gomod/driver"
 )
 
-// The type member is the client's membership in a group, from Join to Leave. Sarama passes messages to ConsumeClaim, which passes them on
+// member is the client's membership in a group, from Join to Leave. Sarama passes messages to ConsumeClaim, which passes them on
 // to Poll or Transact.
 type member struct {
 	name     string // name of the group
@@ -21,7 +21,7 @@ type member struct {
 	failed   chan error
 }
 
-// The type claimed is a message with the session in which it can be committed.
+// claimed is a message with the session in which it can be committed.
 type claimed struct {
 	session sarama.ConsumerGroupSession
 	message *sarama.ConsumerMessage
@@ -100,7 +100,7 @@ func (c *client) Poll(r driver.Request) ([]driver.Record, error) {
 	return records, err
 }
 
-// take() calls use() with up to r.Count messages. It returns after r.Millis milliseconds at the latest.
+// take calls use with up to r.Count messages. It returns after r.Millis milliseconds at the latest.
 func (m *member) take(r driver.Request, use func(claimed)) error {
 	over := time.After(time.Duration(r.Millis) * time.Millisecond)
 	for n := 0; n < r.Count; n++ {

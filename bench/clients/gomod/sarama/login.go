@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/clients/gomod/driver"
 )
 
-// connection() returns the addresses and the configuration for a request, which may have a login.
+// connection returns the addresses and the configuration for a request, which may have a login.
 func (c *client) connection(r driver.Request) ([]string, *sarama.Config, error) {
 	cfg := config()
 	if r.Login == nil {
@@ -40,7 +40,7 @@ func (f tokenFile) Token() (*sarama.AccessToken, error) {
 	return &sarama.AccessToken{Token: string(token)}, err
 }
 
-// The type conversation is a login with SCRAM, which sarama does not implement itself.
+// conversation is a login with SCRAM, which sarama does not implement itself.
 type conversation struct {
 	hash scram.HashGeneratorFcn
 	*scram.ClientConversation

@@ -55,7 +55,7 @@ func (c *client) Produce(r driver.Request) error {
 	return errors.Join(send(producer, r.Topic, r.Records), producer.Close())
 }
 
-// send() writes records. It returns the error of one failed record, since sarama's own error only says how many records
+// send writes records. It returns the error of one failed record, since sarama's own error only says how many records
 // failed.
 func send(producer sarama.SyncProducer, topic string, records []driver.Record) error {
 	err := producer.SendMessages(messagesOf(topic, records))

@@ -45,7 +45,7 @@ func (c *client) Transact(r driver.Request) ([]driver.Record, error) {
 	return records, nil
 }
 
-// begin() begins a transaction unless one is open. The first call creates the producer.
+// begin begins a transaction unless one is open. The first call creates the producer.
 func (c *client) begin(id string) (err error) {
 	if c.producer == nil {
 		cfg := config()
