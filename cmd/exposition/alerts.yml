@@ -50,7 +50,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Broker {{ $labels.instance }} cannot use the log directory {{ $labels.path }}.
-          description: The disk has failed, or it is not mounted. "A broker's disk is lost" in OPERATING.md says how to replace it.
+          description: The disk has failed, or it is not mounted. "A broker's disk is lost" in REPAIRING.md says how to replace it.
 
       - alert: TroupeDiskFull
         expr: increase(troupe_storage_reserve_refusals_total[5m]) > 0

@@ -151,7 +151,7 @@ func (r *Recovery) survey() error {
 
 const noMetadataRemedy = "use the directory of another broker, or restore " + metadataLogDir + " from a backup; " +
 	"without either, keep this directory, which has the records, and start a new cluster in an empty one: " +
-	`OPERATING.md says under "Directories end in -stray" how to bring the records back`
+	`REPAIRING.md says under "Directories end in -stray" how to bring the records back`
 
 // knowsOtherBrokers returns whether the directory has addresses of other brokers, or may have had some.
 func (r *Recovery) knowsOtherBrokers() bool {
