@@ -16,6 +16,7 @@ linters:
     - godot
     - govet
     - ineffassign
+    - lll
     - misspell
     - nilerr
     - nolintlint
@@ -69,6 +70,9 @@ linters:
       lines: 70
       statements: 50
       ignore-comments: true
+    lll: # new code aims at 120 columns
+      line-length: 160
+      tab-width: 4
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -81,7 +85,7 @@ linters:
   exclusions:
     rules:
       - path: _test\.go$
-        linters: [funlen, forbidigo]
+        linters: [funlen, forbidigo, lll]
       - path: _test\.go$
         linters: [errcheck]
         text: Close

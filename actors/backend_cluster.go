@@ -302,7 +302,9 @@ func (b *Broker) victim(name string) (*actor.PID, error) {
 	topic, partition, ok := replicaNamed(name)
 	if !ok {
 		return nil, wire.Errorf(wire.InvalidRequest,
-			`actors that can be killed are "controller", "replica/<topic>/<partition>", "group/<group id>", "transaction/<transactional id>", "groups/<partition>", "transactions/<partition>" and "shares/<partition>", not %.300q`, name)
+			`actors that can be killed are "controller", "replica/<topic>/<partition>", "group/<group id>", `+
+				`"transaction/<transactional id>", "groups/<partition>", "transactions/<partition>" `+
+				`and "shares/<partition>", not %.300q`, name)
 	}
 	described, known := b.View().Topic(topic)
 	if !known {

@@ -106,7 +106,8 @@ func (h *health) advise(kind int, format string, args ...any) {
 
 // adviseRestart adds the advice to start a broker again.
 func (h *health) adviseRestart(kind int, broker wire.BrokerID) {
-	h.advise(kind, "start broker %d again, or look into its log for the cause; if it is lost for good, move its partitions to other brokers: troupe cluster remove-broker %d",
+	h.advise(kind, "start broker %d again, or look into its log for the cause; "+
+		"if it is lost for good, move its partitions to other brokers: troupe cluster remove-broker %d",
 		broker, broker)
 }
 
@@ -139,7 +140,9 @@ func (h *health) warnings() []string {
 func (h *health) checkController(q *wire.Quorum) {
 	if q.Leader == wire.NoBroker || len(q.Voters) == 0 {
 		h.Healthy = false
-		h.add(becauseOfBrokers, "no controller can be reached: start the brokers that vote on the metadata log; if most of them are lost, see troupe cluster recover --help")
+		h.add(becauseOfBrokers,
+			"no controller can be reached: start the brokers that vote on the metadata log; "+
+				"if most of them are lost, see troupe cluster recover --help")
 	}
 }
 
@@ -184,7 +187,9 @@ func (h *health) checkQuorum(q *wire.Quorum) {
 		}
 		h.Healthy = false
 		if v.Broker == wire.NoBroker {
-			h.add(becauseOfBrokers, "a voter of the metadata log no longer exists, because its broker was removed or has got a new log: the controller will replace this voter")
+			h.add(becauseOfBrokers,
+				"a voter of the metadata log no longer exists, because its broker was removed or has got a new log: "+
+					"the controller will replace this voter")
 		} else {
 			h.add(becauseOfBrokers, "a voter of the metadata log, on broker %d, has sent no message for %s", v.Broker, v.Silent.Round(time.Second))
 			h.adviseRestart(becauseOfBrokers, v.Broker)
@@ -214,7 +219,9 @@ func (h *health) checkPartition(topic string, number int32, p *wire.Partition, n
 			h.add(becauseOffline, "%s/%d is led by broker %d, which is unreachable", topic, number, p.Leader)
 			h.advise(becauseOffline, "start broker %d again, or restore its network", p.Leader)
 		default:
-			h.add(becauseOffline, "%s/%d cannot be used: a replica in its ISR is unreachable, and there is no controller to remove it from the ISR", topic, number)
+			h.add(becauseOffline,
+				"%s/%d cannot be used: a replica in its ISR is unreachable, "+
+					"and there is no controller to remove it from the ISR", topic, number)
 		}
 	}
 	inSync := p.InSync()

@@ -56,7 +56,8 @@ func (b *Broker) loggerEntries(resource wire.ConfigResource) ([]wire.ConfigEntry
 		}
 		entries = append(entries, wire.ConfigEntry{
 			Name: module, Value: values[0].Value, Source: wire.SourceDynamicBrokerLogger, Type: wire.TypeString, Synonyms: values,
-			Doc: "The lowest level that module " + module + " logs. Without a level of its own, the level of root applies. The setting is lost when the broker stops.",
+			Doc: "The lowest level that module " + module + " logs. " +
+				"Without a level of its own, the level of root applies. The setting is lost when the broker stops.",
 		})
 	}
 	return entries, nil

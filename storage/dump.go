@@ -50,7 +50,9 @@ func (d Dumped) String() string {
 	switch {
 	case d.Batch != nil:
 		h := d.Batch
-		fmt.Fprintf(&b, "position: %d baseOffset: %d lastOffset: %d count: %d partitionLeaderEpoch: %d producerId: %d producerEpoch: %d baseSequence: %d maxTimestamp: %d compresscodec: %s isTransactional: %t isControl: %t size: %d crc: %d",
+		fmt.Fprintf(&b, "position: %d baseOffset: %d lastOffset: %d count: %d partitionLeaderEpoch: %d "+
+			"producerId: %d producerEpoch: %d baseSequence: %d maxTimestamp: %d "+
+			"compresscodec: %s isTransactional: %t isControl: %t size: %d crc: %d",
 			d.Position, h.BaseOffset, h.LastOffset(), h.Count, h.LeaderEpoch, h.Producer, h.ProducerEpoch, h.BaseSequence,
 			h.MaxTimestamp, h.Codec(), h.Transactional(), h.Control(), h.Size(), h.CRC)
 		if h.HasDeleteHorizon() {
@@ -71,7 +73,8 @@ func (d Dumped) String() string {
 		fmt.Fprintf(&b, "producerId: %d firstOffset: %d lastOffset: %d lastStableOffset: %d", a.Producer, a.First, a.Marker, a.LastStable)
 	case d.Producer != nil:
 		p := d.Producer
-		fmt.Fprintf(&b, "producerId: %d producerEpoch: %d lastSequence: %d lastOffset: %d offsetDelta: %d timestamp: %d coordinatorEpoch: %d currentTxnFirstOffset: %d",
+		fmt.Fprintf(&b, "producerId: %d producerEpoch: %d lastSequence: %d lastOffset: %d offsetDelta: %d "+
+			"timestamp: %d coordinatorEpoch: %d currentTxnFirstOffset: %d",
 			p.Producer, p.Epoch, p.LastSequence, p.LastOffset, p.OffsetDelta, p.Timestamp, p.CoordinatorEpoch, p.CurrentTxnStart)
 	default:
 		b.WriteString(d.Text)

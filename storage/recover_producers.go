@@ -133,7 +133,9 @@ func (l *Log) replay(from, upTo wire.Offset, fn func(*segment, *record.Header, *
 }
 
 // replaySegment replays one segment, and returns the offset after the last batch that it has read.
-func (l *Log) replaySegment(s *segment, size int64, from, upTo wire.Offset, fn func(*segment, *record.Header, *record.Marker)) (reached wire.Offset, err error) {
+func (l *Log) replaySegment(
+	s *segment, size int64, from, upTo wire.Offset, fn func(*segment, *record.Header, *record.Marker),
+) (reached wire.Offset, err error) {
 	f, err := l.openSegment(s)
 	if err != nil {
 		return from, err

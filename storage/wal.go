@@ -164,7 +164,8 @@ func (w *WAL) Append(hardState []byte, entries []WALEntry) error {
 // are no longer needed. The later entries stay.
 func (w *WAL) SaveSnapshot(s WALSnapshot) error {
 	if w.err == nil && (s.Index > w.lastIndex || len(w.snapshots) > 0 && s.Index <= w.snapshots[len(w.snapshots)-1].index) {
-		return fmt.Errorf("snapshot of metadata log: index %d must be above that of the last snapshot, and at most %d, the index of the last entry", s.Index, w.lastIndex)
+		return fmt.Errorf("snapshot of metadata log: index %d must be above that of the last snapshot, and at most %d, "+
+			"the index of the last entry", s.Index, w.lastIndex)
 	}
 	return w.snapshot(s, nil, false)
 }

@@ -21,7 +21,8 @@ func NewMetrics(reg prometheus.Registerer, kind, topic string) *Metrics {
 			Name: "troupe_" + kind + "_load_duration_seconds", Help: "How long coordinators took to load a partition of the " + topic + " topic.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8),
 		}),
-		failures: system.NewCounter(reg, "troupe_"+kind+"_partition_failures_total", "Partitions of the "+topic+" topic that were loaded again after a failed read or append."),
+		failures: system.NewCounter(reg, "troupe_"+kind+"_partition_failures_total",
+			"Partitions of the "+topic+" topic that were loaded again after a failed read or append."),
 	}
 	reg.MustRegister(m.loads)
 	return m

@@ -141,8 +141,14 @@ func (e *Explainer) measure(ctx context.Context, partitions []wire.PartitionProg
 		if p := &partitions[i]; p.Err == nil && behind[p.Topic] {
 			of = append(of, p)
 			looks = append(looks,
-				wire.ListOffsets{Topic: queries[i].Topic, Partition: p.Partition, CurrentEpoch: wire.NoEpoch, Timestamp: now.Add(-arrivalPeriod(p)).UnixMilli()},
-				wire.ListOffsets{Topic: queries[i].Topic, Partition: p.Partition, CurrentEpoch: wire.NoEpoch, Timestamp: wire.LatestTimestamp, Isolation: wire.ReadCommitted})
+				wire.ListOffsets{
+					Topic: queries[i].Topic, Partition: p.Partition, CurrentEpoch: wire.NoEpoch,
+					Timestamp: now.Add(-arrivalPeriod(p)).UnixMilli(),
+				},
+				wire.ListOffsets{
+					Topic: queries[i].Topic, Partition: p.Partition, CurrentEpoch: wire.NoEpoch,
+					Timestamp: wire.LatestTimestamp, Isolation: wire.ReadCommitted,
+				})
 		}
 	}
 	if len(looks) == 0 {
@@ -185,7 +191,8 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 	}
 	state, ok := image.Partition(topic.ID, number)
 	if !ok {
-		return wire.Diagnosis{}, wire.Errorf(wire.UnknownTopicOrPartition, "topic %.300s has %d partitions, and none with number %d", name, topic.Partitions, number)
+		return wire.Diagnosis{}, wire.Errorf(wire.UnknownTopicOrPartition,
+			"topic %.300s has %d partitions, and none with number %d", name, topic.Partitions, number)
 	}
 	report := e.Observer.Cluster(ctx)
 	rules := explain.Partition{

@@ -35,7 +35,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		moved: system.NewCounter(reg, "troupe_group_partitions_moved_total", "Partitions that rebalances have moved to another member."),
 		pause: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "troupe_group_partition_pause_seconds", Help: "How long partitions had no owner during rebalances; only the 1,000 longest pauses of each rebalance count.",
+			Name:    "troupe_group_partition_pause_seconds",
+			Help:    "How long partitions had no owner during rebalances; only the 1,000 longest pauses of each rebalance count.",
 			Buckets: prometheus.ExponentialBuckets(0.01, 3, 10),
 		}),
 	}

@@ -99,7 +99,8 @@ type heldAnswer struct {
 func newGroupShard(g *Groups, r *coordinator.Runtime, metrics *Metrics) *groupShard {
 	return &groupShard{
 		table: groupTable{groups: make(map[wire.GroupID]*groupRun)}, groups: g, runtime: r, metrics: metrics,
-		children: make(map[string]*groupRun), asleep: make(map[wire.GroupID]loadedGroup), transactions: make(groupsOfTransactions), pauses: make(map[*groupRun]*time.Timer),
+		children: make(map[string]*groupRun), asleep: make(map[wire.GroupID]loadedGroup),
+		transactions: make(groupsOfTransactions), pauses: make(map[*groupRun]*time.Timer),
 	}
 }
 

@@ -43,7 +43,10 @@ func (f *Forwarder) Produce(p *wire.Produce) {
 		return
 	}
 	wait := max(p.Deadline.Sub(f.local.Sys.Now()), 0)
-	req := wire.ProduceRequest{Topic: p.Topic, Partition: p.Partition, Acks: p.Acks, Timeout: wait, Transaction: p.Transaction, TransactionVersion: p.TransactionVersion}
+	req := wire.ProduceRequest{
+		Topic: p.Topic, Partition: p.Partition, Acks: p.Acks, Timeout: wait,
+		Transaction: p.Transaction, TransactionVersion: p.TransactionVersion,
+	}
 	f.local.Sys.Forwards.Ask(to, wire.KindProduce, &req, p.Batches, p.Buffer, wait, func(a *wire.Forwarded, err error) {
 		var reply wire.ProduceReply
 		if err == nil {

@@ -49,7 +49,7 @@ type Host struct {
 	strays     []foundLog                           // logs of partitions that were moved away, until all their replicas are in sync
 	logsIn     map[*storage.Dir]int                 // number of logs in each directory
 	expected   map[wire.TopicPartition][]*barrier   // partitions that are not ready yet, with the replies that wait for them
-	settled    []wire.TopicPartition                // partitions that this broker no longer has or cannot use; replies stop waiting for them once readers see the new image
+	settled    []wire.TopicPartition                // partitions that are removed or unusable; replies wait for them until readers see the new image
 	fresh      []wire.TopicPartition                // new partitions that the next replies have to wait for
 	conditions conditions
 	throttle   Throttle // for replicas that reassignments add

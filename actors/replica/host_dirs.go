@@ -56,7 +56,8 @@ func (h *Host) warnOfMissingDirs(image *metadata.Local) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(missing)) {
-		h.Sys.Logger.Warn("partitions are in a log directory that the broker was not started with: add it with --data", "directory_id", id, "partitions", missing[id])
+		h.Sys.Logger.Warn("partitions are in a log directory that the broker was not started with: add it with --data",
+			"directory_id", id, "partitions", missing[id])
 	}
 }
 

@@ -24,8 +24,10 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"error"}),
 		duplicates: system.NewCounter(reg, "troupe_produce_duplicates_total", "Batches of idempotent producers that were in the log already."),
 		respawns:   system.NewCounter(reg, "troupe_replica_stops_total", "Replica actors that stopped and were spawned again."),
-		deadCopied: system.NewCounter(reg, "troupe_share_dead_letters_total", "Records that share groups could not process, and that were copied to a dead letter topic."),
-		deadLost:   system.NewCounter(reg, "troupe_share_dead_letters_lost_total", "Records that have no copy in a dead letter topic, because the topic did not accept them for five minutes."),
+		deadCopied: system.NewCounter(reg, "troupe_share_dead_letters_total",
+			"Records that share groups could not process, and that were copied to a dead letter topic."),
+		deadLost: system.NewCounter(reg, "troupe_share_dead_letters_lost_total",
+			"Records that have no copy in a dead letter topic, because the topic did not accept them for five minutes."),
 	}
 	reg.MustRegister(m.refused)
 	return m

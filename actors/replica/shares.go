@@ -148,7 +148,8 @@ func (r *replicaActor) onShareFetch(f *shareFetch) {
 	w := r.shares[f.Group]
 	if w == nil {
 		if len(r.shares) >= maxShareWindows {
-			f.reply <- wire.ShareFetched{Err: wire.Errorf(wire.ThrottlingQuotaExceeded, "%d share groups read the partition already", len(r.shares)), Leader: wire.NoHint}
+			err := wire.Errorf(wire.ThrottlingQuotaExceeded, "%d share groups read the partition already", len(r.shares))
+			f.reply <- wire.ShareFetched{Err: err, Leader: wire.NoHint}
 			return
 		}
 		w = r.newShare(f.ShareKey)

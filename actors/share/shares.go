@@ -110,7 +110,8 @@ func (s *Shares) Ask(ctx context.Context, q wire.ShareStateRequest) (*wire.Share
 	}
 	defer of.Leave()
 	if !of.Enter() {
-		return nil, wire.Errorf(wire.CoordinatorNotAvailable, "too many requests or records wait for the state of share group %.300q: try again", q.Share().Group)
+		return nil, wire.Errorf(wire.CoordinatorNotAvailable,
+			"too many requests or records wait for the state of share group %.300q: try again", q.Share().Group)
 	}
 	asked := &ask{request: q, reply: make(chan *wire.ShareState, 1)}
 	s.Sys.Send(of.PID, asked)

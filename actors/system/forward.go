@@ -125,7 +125,9 @@ func (f *Forwards) Ask(to Peer, kind wire.Kind, body wire.Message, batches []byt
 	case errors.Is(err, peer.ErrFull):
 		err = wire.Errorf(wire.ThrottlingQuotaExceeded, "the link from broker %d to broker %d is full: try again", f.sys.Self, to.Broker)
 	case err != nil:
-		err = wire.Errorf(wire.LeaderNotAvailable, "broker %d cannot be reached from broker %d, which has to forward the request: try again", to.Broker, f.sys.Self)
+		err = wire.Errorf(wire.LeaderNotAvailable,
+			"broker %d cannot be reached from broker %d, which has to forward the request: try again",
+			to.Broker, f.sys.Self)
 	}
 	if err != nil {
 		f.settle(id, nil, err)

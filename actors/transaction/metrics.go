@@ -25,11 +25,13 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		ofShards: coordinator.NewMetrics(reg, "transaction", "transactions"),
 		ends: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "troupe_transaction_end_duration_seconds", Help: "Time from the decision to commit or abort a transaction until all its partitions have the marker, by result.",
+			Name:    "troupe_transaction_end_duration_seconds",
+			Help:    "Time from the decision to commit or abort a transaction until all its partitions have the marker, by result.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 3, 10),
 		}, []string{"result"}),
 		timeouts: system.NewCounter(reg, "troupe_transaction_timeouts_total", "Transactions that were aborted because they took longer than their timeout."),
-		repeated: system.NewCounter(reg, "troupe_transaction_marker_retries_total", "Transaction markers that a partition did not accept at once, and that were sent again."),
+		repeated: system.NewCounter(reg, "troupe_transaction_marker_retries_total",
+			"Transaction markers that a partition did not accept at once, and that were sent again."),
 	}
 	reg.MustRegister(m.ends)
 	return m
@@ -59,8 +61,10 @@ func (m *Metrics) count(e *txn.Effects) {
 }
 
 var (
-	idsDesc    = prometheus.NewDesc("troupe_transactional_ids", "Transactional ids that this broker coordinates, by the state of their last transaction.", []string{"state"}, nil)
-	oldestDesc = prometheus.NewDesc("troupe_transactional_id_oldest_open_seconds", "Age of the oldest open transaction that this broker coordinates; 0 if there is none.", nil, nil)
+	idsDesc = prometheus.NewDesc("troupe_transactional_ids",
+		"Transactional ids that this broker coordinates, by the state of their last transaction.", []string{"state"}, nil)
+	oldestDesc = prometheus.NewDesc("troupe_transactional_id_oldest_open_seconds",
+		"Age of the oldest open transaction that this broker coordinates; 0 if there is none.", nil, nil)
 )
 
 // collectTimeout is the time limit for reading the figures of all shards.

@@ -117,7 +117,9 @@ func (t *Transactions) Find(id wire.TransactionalID) (*actor.PID, error) {
 func (t *Transactions) askShard(ctx context.Context, of *coordinator.Shard, q wire.TransactionRequest) (wire.TransactionReply, error) {
 	defer of.Leave()
 	if !of.Enter() {
-		return nil, wire.Errorf(wire.CoordinatorNotAvailable, "too many requests or records wait for the coordinator of transactional id %.300q: try again", q.Transaction())
+		return nil, wire.Errorf(wire.CoordinatorNotAvailable,
+			"too many requests or records wait for the coordinator of transactional id %.300q: try again",
+			q.Transaction())
 	}
 	asked := &ask{request: q, call: txn.Call(t.calls.Add(1)), reply: make(chan wire.TransactionReply, 1)}
 	t.Sys.Send(of.PID, asked)

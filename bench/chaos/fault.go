@@ -49,10 +49,19 @@ const (
 func Kinds() []*Kind {
 	return []*Kind{
 		{Name: FaultKill, Help: "SIGKILL to a broker, which is started again", hits: oneBroker, lacks: lacksControl, inject: kill},
-		{Name: FaultStop, Help: "SIGSTOP to a broker, then SIGCONT; half of the pauses are longer than its session timeout", hits: oneBroker, lacks: lacksSignals, inject: pause},
+		{
+			Name: FaultStop, Help: "SIGSTOP to a broker, then SIGCONT; half of the pauses are longer than its session timeout",
+			hits: oneBroker, lacks: lacksSignals, inject: pause,
+		},
 		{Name: FaultTerm, Help: "SIGTERM to a broker, which is started again", hits: oneBroker, lacks: lacksControl, inject: terminate},
-		{Name: FaultAll, Help: "SIGKILL to all brokers at the same time; the test program abandons its open transactions", hits: allBrokers, lacks: lacksControl, inject: killAll},
-		{Name: FaultAlone, Help: "SIGKILL to the followers of a leader, and shortly afterwards to the leader", hits: allBrokers, intact: true, lacks: lacksControl, inject: killFollowersFirst},
+		{
+			Name: FaultAll, Help: "SIGKILL to all brokers at the same time; the test program abandons its open transactions",
+			hits: allBrokers, lacks: lacksControl, inject: killAll,
+		},
+		{
+			Name: FaultAlone, Help: "SIGKILL to the followers of a leader, and shortly afterwards to the leader",
+			hits: allBrokers, intact: true, lacks: lacksControl, inject: killFollowersFirst,
+		},
 
 		{Name: FaultReplica, Help: "the actor that leads a partition is stopped, or panics", lacks: lacksToken, inject: killReplica},
 		{Name: "follower", Help: "the actor of a follower is stopped, or panics", lacks: lacksOthers, inject: killFollower},
@@ -66,15 +75,27 @@ func Kinds() []*Kind {
 		{Name: "gossip", Help: "only the gossip of a broker is lost", hits: oneBroker, lacks: lacksOthers, inject: cutGossip},
 		{Name: "control", Help: "only the control messages of a broker are lost", hits: oneBroker, lacks: lacksOthers, inject: cutControl},
 		{Name: "slow-link", Help: "messages between a broker and the others take up to 0.1 s longer", hits: oneBroker, lacks: lacksOthers, inject: slowLinks},
-		{Name: "lossy-link", Help: "up to 20 % of the packets between a broker and the others are lost", hits: oneBroker, lacks: lacksOthers, inject: lossyLinks},
+		{
+			Name: "lossy-link", Help: "up to 20 % of the packets between a broker and the others are lost",
+			hits: oneBroker, lacks: lacksOthers, inject: lossyLinks,
+		},
 
 		{Name: "slow-disk", Help: "each sync of a broker takes up to 2 s longer", hits: oneBroker, lacks: lacksToken, inject: slowDisk},
 		{Name: "full-disk", Help: "the disk of a broker is full for a while", hits: oneBroker, lacks: lacksToken, inject: fullDisk},
 		{Name: "bad-disk", Help: "the syncs of a broker fail; it is restarted later", hits: oneBroker, lacks: lacksProcesses, inject: failDisk},
-		{Name: "power", Help: "power cut: a broker dies, and its disk loses writes that were not synced", hits: oneBroker, lacks: lacksProcesses, inject: cutPower},
+		{
+			Name: "power", Help: "power cut: a broker dies, and its disk loses writes that were not synced",
+			hits: oneBroker, lacks: lacksProcesses, inject: cutPower,
+		},
 		{Name: FaultBlackout, Help: "power cut of all brokers at the same time", hits: allBrokers, lacks: lacksSyncs, inject: cutAllPower},
-		{Name: "flip", Help: "bits of a segment change while its broker is down", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: flipBits},
-		{Name: "tear", Help: "the end of a segment is lost while its broker is down", hits: oneBroker, intact: true, loses: true, silent: true, lacks: lacksCopies, inject: tearTail},
+		{
+			Name: "flip", Help: "bits of a segment change while its broker is down",
+			hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: flipBits,
+		},
+		{
+			Name: "tear", Help: "the end of a segment is lost while its broker is down",
+			hits: oneBroker, intact: true, loses: true, silent: true, lacks: lacksCopies, inject: tearTail,
+		},
 		{Name: "wipe", Help: "a broker loses its whole directory", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: wipe},
 		{
 			Name: "restore", Help: "the directory of a broker is replaced by an older copy", hits: oneBroker,

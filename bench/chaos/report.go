@@ -77,7 +77,8 @@ func NewResult(report *history.Report, run *history.Run) *Result {
 		Verdict: report.Verdict, Reason: report.Reason, Seed: report.Header.Seed, Duration: run.Loaded, Load: run.Load, Errors: make(map[string]int64),
 		Faults: len(run.Faults), Witnesses: report.Found.Witnesses, Clients: report.Header.Clients,
 		Transactions: Transactions{
-			Committed: run.Transactions.Committed, Aborted: run.Transactions.Aborted, Abandoned: run.Transactions.Abandoned, Transfers: report.Evidence.Transfers,
+			Committed: run.Transactions.Committed, Aborted: run.Transactions.Aborted,
+			Abandoned: run.Transactions.Abandoned, Transfers: report.Evidence.Transfers,
 		},
 	}
 	if !report.Header.BeganAt.IsZero() {

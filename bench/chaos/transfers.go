@@ -340,7 +340,9 @@ func (t *Transfers) finish(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return errors.Join(append(errs, fmt.Errorf("the partitions of the accounts end at %d, but a read_committed reader reads only up to %d: %w", ends, after.next, err))...)
+		err = fmt.Errorf("the partitions of the accounts end at %d, but a read_committed reader reads only up to %d: %w",
+			ends, after.next, err)
+		return errors.Join(append(errs, err)...)
 	}
 	for partition, end := range ends {
 		after.read[partition].End(t.now(), end)

@@ -68,7 +68,9 @@ type activity interface {
 
 func (s *Stage) startWorkloads(ctx context.Context) error {
 	scene := &scene{
-		addresses: s.cfg.Load.Addresses, main: &s.cfg.Load, native: slices.Contains(s.cfg.Load.Libraries, Library(Native{})), replicas: min(3, len(s.Cluster.Members)), orders: s.cfg.Orders, seed: s.cfg.Seed, begun: s.begun, rec: s.Recorder,
+		addresses: s.cfg.Load.Addresses, main: &s.cfg.Load, replicas: min(3, len(s.Cluster.Members)),
+		orders: s.cfg.Orders, seed: s.cfg.Seed, begun: s.begun, rec: s.Recorder,
+		native: slices.Contains(s.cfg.Load.Libraries, Library(Native{})),
 	}
 	for _, name := range s.cfg.Workloads {
 		i := slices.IndexFunc(Workloads, func(w Workload) bool { return w.Name == name })

@@ -36,7 +36,9 @@ import (
 func main() {
 	listen := flag.String("listen", "127.0.0.1:0", "address to listen on and to advertise; port 0 stands for any free port")
 	data := flag.String("data", "", "data directory (default: a temporary one, removed at the end)")
-	durability := flag.String("durability", "none", "none: acknowledge records that are in the page cache; group: acknowledge them after an fdatasync, which many batches share")
+	durability := flag.String("durability", "none",
+		"none: acknowledge records that are in the page cache; "+
+			"group: acknowledge them after an fdatasync, which many batches share")
 	flag.Parse()
 	if err := run(*listen, *data, *durability); err != nil {
 		fmt.Fprintln(os.Stderr, "floor:", err)

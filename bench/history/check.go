@@ -150,7 +150,8 @@ func (c *checker) begin(line []byte) error {
 	case err != nil || c.header.Format != Format:
 		return errNoHistory
 	case c.header.Version < 1 || c.header.Version > Version:
-		return fmt.Errorf("the history has version %d, but this troupe reads only versions 1 to %d: use the troupe that has written it", c.header.Version, Version)
+		return fmt.Errorf("the history has version %d, but this troupe reads only versions 1 to %d: "+
+			"use the troupe that has written it", c.header.Version, Version)
 	}
 	return nil
 }

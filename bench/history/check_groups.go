@@ -94,6 +94,8 @@ func (c *checker) checkKeys(r *reader, e *event) {
 		}
 		old := record{writer: id, number: uint32(got)}
 		context.records = append(context.records, old)
-		c.add(Outdated, r.place, e.At, context, "%s got record %s as the last one with key %s, but record %s was acknowledged before", r.Client, old, w.key, last)
+		c.add(Outdated, r.place, e.At, context,
+			"%s got record %s as the last one with key %s, but record %s was acknowledged before",
+			r.Client, old, w.key, last)
 	}
 }

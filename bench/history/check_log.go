@@ -139,7 +139,8 @@ func (c *checker) sequence(r *reader, offset int64, at seconds) {
 		c.add(Skipped, r.place, at, near{offsets: []int64{offset, r.next - 1}}, "%s read offset %d after offset %d", r.Client, offset, r.next-1)
 	case offset == r.next:
 	case r.place.topic.content == Log:
-		c.add(Skipped, r.place, at, near{offsets: []int64{r.next - 1, r.next, offset}}, "%s read offset %d, but got no record at offset %d", r.Client, offset, r.next)
+		c.add(Skipped, r.place, at, near{offsets: []int64{r.next - 1, r.next, offset}},
+			"%s read offset %d, but got no record at offset %d", r.Client, offset, r.next)
 	case r.place.topic.content == Transfers: // only offsets with markers or aborted records may be missing
 		r.gaps = append(r.gaps, gap{r.next, offset, at})
 	}
@@ -190,7 +191,9 @@ func (c *checker) read(r *reader, offset int64, one record, at seconds) {
 			return // reported already
 		}
 		last := record{writer: one.writer, number: uint32(next - 1)}
-		c.add(Reordered, p, at, near{spot: spotAt(offset), records: []record{one, last}}, "%s read record %s at offset %d after record %s, which the same writer sent later", r.Client, one, offset, last)
+		c.add(Reordered, p, at, near{spot: spotAt(offset), records: []record{one, last}},
+			"%s read record %s at offset %d after record %s, which the same writer sent later",
+			r.Client, one, offset, last)
 		return
 	}
 	r.read[one.writer] = int64(one.number) + 1
@@ -259,7 +262,8 @@ func (c *checker) see(r *reader, offset int64, one record, at seconds) (first, f
 func (c *checker) endReading(r *reader, e *event) {
 	p := r.place
 	if p.topic.content == Log && r.next < e.Offset {
-		c.add(Skipped, p, e.At, near{offsets: []int64{r.next - 1, r.next}}, "%s read everything below offset %d, but got no record at offset %d", r.Client, e.Offset, r.next)
+		c.add(Skipped, p, e.At, near{offsets: []int64{r.next - 1, r.next}},
+			"%s read everything below offset %d, but got no record at offset %d", r.Client, e.Offset, r.next)
 	}
 	if r.Final {
 		p.end = max(p.end, e.Offset)
@@ -278,7 +282,8 @@ func (c *checker) checkGaps() {
 	for _, r := range c.readers {
 		for _, g := range r.gaps {
 			if offset := r.place.firstFinal(g.from, g.to); offset < g.to {
-				c.add(Skipped, r.place, g.at, near{offsets: []int64{g.from - 1, offset, g.to}}, "%s read offset %d, but got no record at offset %d", r.Client, g.to, offset)
+				c.add(Skipped, r.place, g.at, near{offsets: []int64{g.from - 1, offset, g.to}},
+					"%s read offset %d, but got no record at offset %d", r.Client, g.to, offset)
 			}
 		}
 	}
@@ -294,7 +299,8 @@ func (c *checker) checkMoved(p *partition) {
 		}
 		at, read, _ := p.look(m.from)
 		if at == newSlot(m.record) && read {
-			c.add(Doubled, p, m.at, near{spot: spotAt(m.to), offsets: []int64{m.from, m.to}}, "record %s is at offset %d, and again at offset %d, according to %s", m.record, m.from, m.to, by)
+			c.add(Doubled, p, m.at, near{spot: spotAt(m.to), offsets: []int64{m.from, m.to}},
+				"record %s is at offset %d, and again at offset %d, according to %s", m.record, m.from, m.to, by)
 		} else {
 			c.add(Misplaced, p, m.at, near{spot: spotAt(m.to), offsets: []int64{m.from, m.to}, records: []record{m.record}},
 				"record %s was acknowledged at offset %d, but %s read it at offset %d", m.record, m.from, by, m.to)

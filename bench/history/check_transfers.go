@@ -78,7 +78,8 @@ func (c *checker) checkCommitted(p *partition) {
 					continue // reported as unwritten
 				}
 				c.add(Uncommitted, p, order.at.seconds(), near{spot: spotAt(base + i), offsets: []int64{base + i}},
-					"a reader got the %s for order %s at offset %d, but no final reading has it: its transaction was not committed", entry.side, entry.order(), base+i)
+					"a reader got the %s for order %s at offset %d, but no final reading has it: its transaction was not committed",
+					entry.side, entry.order(), base+i)
 			}
 		}
 	})

@@ -103,7 +103,9 @@ func (c *checker) replica(e *event) error {
 func (c *checker) compareReplicas(p *partition) {
 	for _, r := range p.replicas.all {
 		if r.end < p.end {
-			c.add(Diverged, p, 0, near{offsets: []int64{r.end}}, "the replica of broker %d ends at offset %d, but records below offset %d were read%s", r.broker, r.end, p.end, r.damage)
+			c.add(Diverged, p, 0, near{offsets: []int64{r.end}},
+				"the replica of broker %d ends at offset %d, but records below offset %d were read%s",
+				r.broker, r.end, p.end, r.damage)
 		}
 		if r.differs != nil && min(r.differs[0].Base, r.differs[1].Base) < p.end {
 			c.add(Diverged, p, 0, near{offsets: []int64{r.differs[0].Base, r.differs[0].Last}},

@@ -37,7 +37,8 @@ func (f Finding) Explained() string {
 // One field for each kind of violation has the number of these violations.
 func (r *Report) MarshalJSON() ([]byte, error) {
 	fields := map[string]any{
-		"verdict": r.Verdict, "reason": r.Reason, "seed": r.Header.Seed, "faults_effective": r.Evidence.Faults, "witnesses": append([]Finding{}, r.Found.Witnesses...),
+		"verdict": r.Verdict, "reason": r.Reason, "seed": r.Header.Seed, "faults_effective": r.Evidence.Faults,
+		"witnesses": append([]Finding{}, r.Found.Witnesses...),
 	}
 	for _, kind := range Kinds {
 		fields[string(kind)] = r.Found.Count(kind)

@@ -221,5 +221,6 @@ func (b *bed) kill(ctx context.Context, m *testbed.Member) (killed bool, err err
 
 // note writes a line with the time to the output of the tests.
 func (b *bed) note(format string, args ...any) {
-	_, _ = fmt.Fprintf(b.output, "%s suites: %s\n", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...)) // an error does not matter: no test needs this line
+	// An error does not matter: no test needs this line.
+	_, _ = fmt.Fprintf(b.output, "%s suites: %s\n", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }

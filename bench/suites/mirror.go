@@ -19,7 +19,8 @@ func mirror() suite {
 	return suite{
 		name:  "mirror",
 		short: "Copy topics between Apache Kafka and Troupe in both directions with MirrorMaker 2",
-		long: `Copy topics between Apache Kafka and Troupe in both directions at the same time with MirrorMaker 2, while MirrorMaker and brokers of Troupe are killed.
+		long: `Copy topics between Apache Kafka and Troupe in both directions at the same time with MirrorMaker 2, ` +
+			`while MirrorMaker and brokers of Troupe are killed.
 
 The suite fails unless each record is copied exactly once, and in its order. It needs Java 17 and Maven, which downloads Apache Kafka.`,
 		example: "mirror",

@@ -53,7 +53,8 @@ The tests must be in the folder tests/ of the sources. They also need libzstd (D
 		brokers: 3, settings: []string{"group.share.min.record.lock.duration.ms=1000", "num.partitions=4", "log.durability=replicated"},
 		flags: func(set *pflag.FlagSet) {
 			addSources(set, &sources)
-			set.StringVar(&tests, "tests", "0170,0171,0172,0173,0174,0175,0176,0177,0178,0179,0180,0181,0182,0183,0184,0185", "`numbers` of the tests, separated by commas")
+			set.StringVar(&tests, "tests", "0170,0171,0172,0173,0174,0175,0176,0177,0178,0179,0180,0181,0182,0183,0184,0185",
+				"`numbers` of the tests, separated by commas")
 		},
 		prepare: func(ctx context.Context, b *bed) (err error) {
 			sources, err = b.buildLibrdkafka(ctx, sources)

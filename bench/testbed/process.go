@@ -30,7 +30,8 @@ const module = "github.com/troupe-mq/troupe"
 // Build compiles a command of this module, such as "cmd/troupe", into dir and returns the binary.
 func Build(ctx context.Context, dir, command string) (string, error) {
 	binary := filepath.Join(dir, path.Base(command))
-	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", binary, module+"/"+command) // without debug information, the linker needs a third less time
+	// Without debug information, the linker needs a third less time.
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w", "-o", binary, module+"/"+command)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s: %w\n%s", command, err, out)
 	}

@@ -114,7 +114,8 @@ func Decide(self Self, answers []Answer) Decision {
 		return Decision{Mistake: true, Why: fmt.Sprintf("cannot join %s: %s", answers[i].Address, wire.Sentence(answers[i].Err))}
 	}
 	if !slices.ContainsFunc(answers, self.isSelf) {
-		return Decision{Why: "no broker on the --join list has a cluster yet, and this broker cannot create one, because it is not on the list" + unreachableSuffix(answers)}
+		return Decision{Why: "no broker on the --join list has a cluster yet, " +
+			"and this broker cannot create one, because it is not on the list" + unreachableSuffix(answers)}
 	}
 	return decideFound(self, answers)
 }

@@ -119,9 +119,12 @@ func (b *Broker) checkDisks(add func(state wire.ExplainedState, advice, command 
 		}
 		if share := 100 * disk.Logs / max(disk.Total-disk.Free, 1); share < fewLogs {
 			chain = append(chain, fmt.Sprintf("Other files fill this disk: the logs of broker %d take less than %d %% of the used space.", b.ID, share+1))
-			add(wire.StateWarning, "Remove other files from this disk, or give the log directory a disk of its own. A shorter retention would hardly help.", "", chain...)
+			add(wire.StateWarning, "Remove other files from this disk, or give the log directory a disk of its own. "+
+				"A shorter retention would hardly help.", "", chain...)
 			continue
 		}
-		add(wire.StateWarning, "Free space on this disk, shorten the retention of large topics, or move partitions to other brokers.", "troupe topic list", chain...)
+		add(wire.StateWarning,
+			"Free space on this disk, shorten the retention of large topics, or move partitions to other brokers.",
+			"troupe topic list", chain...)
 	}
 }

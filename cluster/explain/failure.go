@@ -69,7 +69,8 @@ func (f *Failure) Partition(p *FailedPartition) wire.Outlook {
 	}
 	if left := after.InSync(); left < p.MinISR {
 		o.State = wire.StateWarning
-		o.Text += fmt.Sprintf(", but producers with acks=all cannot write: they need %s in sync, and only %d would be.", count(int64(p.MinISR), "replica"), left)
+		o.Text += fmt.Sprintf(", but producers with acks=all cannot write: they need %s in sync, and only %d would be.",
+			count(int64(p.MinISR), "replica"), left)
 		return o
 	}
 	o.Text += ", and producers with acks=all can continue."

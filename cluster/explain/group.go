@@ -206,7 +206,8 @@ func (g *Group) explainReading(f *wire.Finding, partitions []*wire.PartitionProg
 		f.Advice = "If this lasts, check that the client commits offsets: with enable.auto.commit=true, or in its code."
 		f.Command = "troupe group describe " + group
 	case wire.LagRareCommits:
-		because("The group had read everything when it last committed. It commits only every %s, so it has probably read these records, too.", long(p.Pace.Interval()))
+		because("The group had read everything when it last committed. "+
+			"It commits only every %s, so it has probably read these records, too.", long(p.Pace.Interval()))
 		f.Advice = "Commit more often, for example with a shorter auto.commit.interval.ms. " +
 			"Then consumers also read fewer records a second time after a restart."
 	case wire.LagNotYetCommitted:

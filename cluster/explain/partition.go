@@ -43,7 +43,9 @@ func (p *Partition) Diagnose() wire.Diagnosis {
 		d.Summary = fmt.Sprintf("Producers with acks=all cannot write to %s.", name)
 		for _, id := range missing {
 			f := p.behind(id)
-			f.Chain = append([]string{fmt.Sprintf("%d of %d replicas are in sync, and min.insync.replicas requires %d.", p.InSync(), len(p.Replicas), p.MinISR)}, f.Chain...)
+			tooFew := fmt.Sprintf("%d of %d replicas are in sync, and min.insync.replicas requires %d.",
+				p.InSync(), len(p.Replicas), p.MinISR)
+			f.Chain = append([]string{tooFew}, f.Chain...)
 			add(wire.StateProblem, f)
 		}
 	case len(missing) > 0:

@@ -60,7 +60,8 @@ func (p *Partition) link(id wire.BrokerID) (f wire.Finding, bad bool) {
 	silent := slices.IndexFunc(p.Missing, func(m wire.MissingReport) bool { return m.Broker == p.Leader })
 	switch {
 	case leader != nil && slices.Contains(leader.Unlinked, id) && p.reachable(id), follower != nil && slices.Contains(follower.Unlinked, p.Leader):
-		f.Chain = []string{fmt.Sprintf("There is no connection between broker %d, which is the leader, and broker %d, although both are running.", p.Leader, id)}
+		f.Chain = []string{fmt.Sprintf("There is no connection between broker %d, which is the leader, and broker %d, "+
+			"although both are running.", p.Leader, id)}
 		f.Advice += " The logs of both brokers say why the connection has ended."
 	case leader != nil && slices.Contains(leader.Congested, id):
 		f.Chain = []string{fmt.Sprintf("The leader, broker %d, has more records for broker %d than the connection between them can take.", p.Leader, id)}

@@ -9,7 +9,9 @@ const maxLeaving = 10_000
 func (g *Group) leave(t *turn, q *wire.LeaveGroup, call Call) {
 	switch {
 	case len(q.Members) > maxLeaving:
-		t.answer(call, &wire.LeftGroup{Err: wire.Errorf(wire.InvalidRequest, "the request lists %d members, at most %d are allowed", len(q.Members), maxLeaving)})
+		err := wire.Errorf(wire.InvalidRequest, "the request lists %d members, at most %d are allowed",
+			len(q.Members), maxLeaving)
+		t.answer(call, &wire.LeftGroup{Err: err})
 	case g.classic != nil:
 		t.answer(call, g.classic.leaveGroup(t, q))
 	case g.consumer != nil:

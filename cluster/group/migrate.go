@@ -37,7 +37,9 @@ func (g *Group) leaveProtocol(t *turn) int32 {
 func (g *Group) upgrade(t *turn) error {
 	classic := g.classic
 	if p := g.config.MigrationPolicy; p != MigrateBoth && p != MigrateUp || classic.protocolType != consumerProtocolType {
-		return wire.Errorf(wire.GroupIDNotFound, "group %q uses the classic protocol: its protocol type or group.consumer.migration.policy does not allow a change to the consumer protocol", g.id)
+		return wire.Errorf(wire.GroupIDNotFound,
+			"group %q uses the classic protocol: its protocol type or group.consumer.migration.policy does not allow "+
+				"a change to the consumer protocol", g.id)
 	}
 	if len(classic.members) >= g.config.ConsumerMaxSize {
 		return wire.Errorf(wire.GroupMaxSizeReached, "the group is full with %d members", len(classic.members))

@@ -44,7 +44,10 @@ func (h *history) latest(group wire.GroupID) (events []wire.Event) {
 		in := newReader(p.value, true)
 		in.version(0)
 		readHistoryHead(&in, &r)
-		events = append(events, wire.Event{Kind: wire.EventRebalance, Time: r.Began, Last: r.Began.Add(r.Took), Broker: wire.NoBroker, Group: group, Why: string(r.Trigger)})
+		events = append(events, wire.Event{
+			Kind: wire.EventRebalance, Time: r.Began, Last: r.Began.Add(r.Took),
+			Broker: wire.NoBroker, Group: group, Why: string(r.Trigger),
+		})
 	}
 	return events
 }

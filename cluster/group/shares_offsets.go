@@ -89,7 +89,9 @@ func (c *shareGroup) moveOffsets(t *turn, offsets []wire.ShareOffset, valid []in
 	requests := make([]wire.ShareStateRequest, 0, len(valid))
 	for _, i := range valid {
 		topic, _ := t.view.Topic(offsets[i].Topic)
-		requests = append(requests, &wire.InitializeShareState{ShareKey: c.key(topic.ID, offsets[i].Partition), StateEpoch: epoch, StartOffset: offsets[i].StartOffset})
+		requests = append(requests, &wire.InitializeShareState{
+			ShareKey: c.key(topic.ID, offsets[i].Partition), StateEpoch: epoch, StartOffset: offsets[i].StartOffset,
+		})
 	}
 	c.ask(t, call, requests, func(t *turn, to Call, answers []*wire.ShareState) {
 		var again []int

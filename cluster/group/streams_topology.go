@@ -53,7 +53,8 @@ func planTopology(topology *wire.StreamsTopology, view wire.View) (topologyPlan,
 		s := &p.Subtopologies[i]
 		tasks := p.mostPartitions(s)
 		if total += int(tasks); total > maxTasks {
-			return topologyPlan{}, wire.Errorf(wire.StreamsInvalidTopology, "the topology has more than %d tasks: use fewer partitions or subtopologies", maxTasks)
+			return topologyPlan{}, wire.Errorf(wire.StreamsInvalidTopology,
+				"the topology has more than %d tasks: use fewer partitions or subtopologies", maxTasks)
 		}
 		for _, t := range s.Changelogs {
 			p.decided[t.Name] = tasks
@@ -205,7 +206,8 @@ func (p *planner) alignGroup(sources, repartitions []string) string {
 	}
 	for _, name := range repartitions {
 		if p.fixed[name] && p.count(name) != want {
-			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", p.count(name), name, want)
+			return fmt.Sprintf("Number of partitions [%d] of repartition topic [%s] doesn't match number of "+
+				"partitions [%d] of the source topic.", p.count(name), name, want)
 		}
 		p.decided[name] = want
 	}
@@ -283,7 +285,9 @@ func validateTopology(t *wire.StreamsTopology) error {
 			outside := func(length int) func(int16) bool {
 				return func(at int16) bool { return at < 0 || int(at) >= length }
 			}
-			if slices.ContainsFunc(g.Sources, outside(len(s.Sources))) || slices.ContainsFunc(g.Repartitions, outside(len(s.Repartitions))) || len(g.Patterns) > 0 {
+			badSource := slices.ContainsFunc(g.Sources, outside(len(s.Sources)))
+			badRepartition := slices.ContainsFunc(g.Repartitions, outside(len(s.Repartitions)))
+			if badSource || badRepartition || len(g.Patterns) > 0 {
 				return wire.Errorf(wire.StreamsInvalidTopology, "a copartition group of subtopology %s has the position of a topic that does not exist", s.ID)
 			}
 		}

@@ -193,7 +193,9 @@ func dynamic(allBrokers bool) func(*ConfigKey) error {
 	return func(key *ConfigKey) error {
 		switch {
 		case key.Update == ReadOnly:
-			return wire.Errorf(wire.InvalidRequest, "%s cannot be changed while the broker runs: change the configuration of the broker and restart the broker", key.Name)
+			return wire.Errorf(wire.InvalidRequest,
+				"%s cannot be changed while the broker runs: "+
+					"change the configuration of the broker and restart the broker", key.Name)
 		case key.Update == ClusterWide && !allBrokers:
 			return wire.Errorf(wire.InvalidConfig, "%s has one value for the whole cluster and cannot be set for one broker", key.Name)
 		}

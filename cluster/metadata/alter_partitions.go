@@ -81,7 +81,9 @@ func (c AlterPartitions) decide(img *Image, env Env, m ISRProposal) (*PartitionC
 	if err == nil && r.leaderAvailability(&p) == silent && p.elr|p.isr&^proposed != 0 {
 		// The leader may have died after it sent the proposal. The proposal would remove replicas from the ISR or the
 		// ELR, and these may then be the last ones with all committed records.
-		err = wire.Errorf(wire.IneligibleReplica, "the ISR of %s-%d cannot change before the controller receives a heartbeat of broker %d again", t.name, m.Partition, c.Broker)
+		err = wire.Errorf(wire.IneligibleReplica,
+			"the ISR of %s-%d cannot change before the controller receives a heartbeat of broker %d again",
+			t.name, m.Partition, c.Broker)
 	}
 	if err == nil {
 		r.leaveISR(&p, p.isr&^proposed)
@@ -93,6 +95,12 @@ func (c AlterPartitions) decide(img *Image, env Env, m ISRProposal) (*PartitionC
 	return &change, err
 }
 
+// leadsWhileShuttingDown reports whether a broker is the leader of the partition, and is shutting down. Such a leader stays
+// in the ISR until another replica can lead.
+func (img *Image) leadsWhileShuttingDown(p *partition, id wire.BrokerID) bool {
+	return id == p.leaderID() && img.leaderAvailability(p) == shuttingDown
+}
+
 // members returns the replicas that a proposal names, or an error if one of them cannot be in sync.
 func (img *Image) members(p *partition, isr []ISRMember) (set ReplicaSet, err error) {
 	for _, m := range isr {
@@ -100,7 +108,7 @@ func (img *Image) members(p *partition, isr []ISRMember) (set ReplicaSet, err er
 		switch member := p.member(m.Broker); {
 		case member == 0:
 			return 0, wire.Errorf(wire.InvalidRequest, "broker %d has no replica of the partition", m.Broker)
-		case !b.Usable() && (m.Broker != p.leaderID() || img.leaderAvailability(p) != shuttingDown): // a leader that shuts down stays in the ISR until another replica can lead
+		case !b.Usable() && !img.leadsWhileShuttingDown(p, m.Broker):
 			return 0, wire.Errorf(wire.IneligibleReplica, "broker %d is fenced, is shutting down, or has no log directory that works", m.Broker)
 		case img.replicaLost(p, slices.Index(p.replicas, m.Broker)):
 			return 0, wire.Errorf(wire.IneligibleReplica, "broker %d cannot use its replica", m.Broker)

@@ -76,7 +76,8 @@ func (c AlterReassignments) decide(img *Image, env Env, t *topic, p *partition, 
 	}
 	original := len(p.replicas) - p.adding.size()
 	if c.SameFactor && len(target) != original {
-		return nil, wire.Errorf(wire.InvalidReplicationFactor, "%s-%d has %d replicas, and the target has %d: the request does not allow another replication factor",
+		return nil, wire.Errorf(wire.InvalidReplicationFactor,
+			"%s-%d has %d replicas, and the target has %d: the request does not allow another replication factor",
 			t.name, p.number, original, len(target))
 	}
 	if p.adding|p.removing == 0 && slices.Equal(p.replicas, target) {
@@ -84,7 +85,8 @@ func (c AlterReassignments) decide(img *Image, env Env, t *topic, p *partition, 
 	}
 	img.reassign(p, target)
 	if len(p.replicas) > MaxReplicas {
-		return nil, wire.Errorf(wire.InvalidReplicaAssignment, "%s-%d would have %d replicas during the reassignment, but at most %d are allowed: move it in several steps",
+		return nil, wire.Errorf(wire.InvalidReplicaAssignment,
+			"%s-%d would have %d replicas during the reassignment, but at most %d are allowed: move it in several steps",
 			t.name, p.number, len(p.replicas), MaxReplicas)
 	}
 	img.completeReassignment(&r, p)
@@ -123,7 +125,9 @@ func (img *Image) cancelReassignment(t *topic, p *partition) error {
 	case p.adding == 0:
 		p.removing, p.assigned = 0, true
 	case p.isr != 0 && p.isr&^p.adding == 0, p.isr == 0 && p.elr != 0 && p.elr&^p.adding == 0:
-		return wire.Errorf(wire.InvalidReplicaAssignment, "none of the original replicas of %s-%d is in sync: wait until one of them is in sync, then cancel again", t.name, p.number)
+		return wire.Errorf(wire.InvalidReplicaAssignment,
+			"none of the original replicas of %s-%d is in sync: wait until one of them is in sync, then cancel again",
+			t.name, p.number)
 	default:
 		img.removeReplicas(p, p.adding)
 	}

@@ -8,7 +8,8 @@ var brokerAccessKeys = []ConfigKey{
 	{
 		Name: "authorizer.class.name", Type: wire.TypeString, Default: "",
 		// Kafka: loads any Java class. Troupe runs no Java classes, and accepts only names that end in StandardAuthorizer or AclAuthorizer.
-		Doc: "Whether the broker checks ACLs. Without a value, every client may do everything. With org.apache.kafka.metadata.authorizer.StandardAuthorizer, ACLs decide what a client may do.",
+		Doc: "Whether the broker checks ACLs. Without a value, every client may do everything. " +
+			"With org.apache.kafka.metadata.authorizer.StandardAuthorizer, ACLs decide what a client may do.",
 	},
 	{
 		Name: "super.users", Type: wire.TypeString, Unset: true,

@@ -52,7 +52,8 @@ var brokerGroupKeys = []ConfigKey{
 		validate: func(value string) error {
 			return oneOf("bidirectional", "upgrade", "downgrade", "disabled")(strings.ToLower(value))
 		},
-		Doc: "Whether a group with members can change between the classic and the consumer protocol: bidirectional, upgrade (to consumer), downgrade (to classic) or disabled.",
+		Doc: "Whether a group with members can change between the classic and the consumer protocol: " +
+			"bidirectional, upgrade (to consumer), downgrade (to classic) or disabled.",
 	},
 	{
 		Name: "group.streams.session.timeout.ms", Type: wire.TypeInt, Default: "45000", Update: PerBroker,
@@ -81,7 +82,8 @@ var brokerGroupKeys = []ConfigKey{
 	},
 	{
 		Name: "offsets.retention.minutes", Type: wire.TypeInt, Default: "10080", Update: PerBroker,
-		Doc: "How long committed offsets are kept after the group has lost its last member, in minutes. In a group with members, an offset of a topic without subscribers is kept for this time after its commit.",
+		Doc: "How long committed offsets are kept after the group has lost its last member, in minutes. " +
+			"In a group with members, an offset of a topic without subscribers is kept for this time after its commit.",
 	},
 	{
 		Name: "offsets.retention.check.interval.ms", Type: wire.TypeLong, Default: "600000", Update: PerBroker,
@@ -93,12 +95,14 @@ var brokerGroupKeys = []ConfigKey{
 	},
 	{
 		Name: "offsets.topic.num.partitions", Type: wire.TypeInt, Default: "50", validate: between(1, MaxPartitionsPerRequest),
-		Doc: "The number of partitions of __consumer_offsets when it is created. It cannot change later, because it determines in which partition a group has its offsets.",
+		Doc: "The number of partitions of __consumer_offsets when it is created. " +
+			"It cannot change later, because it determines in which partition a group has its offsets.",
 	},
 	{
 		Name: "offsets.topic.replication.factor", Type: wire.TypeShort, Default: "3", validate: between(1, MaxReplicas),
 		// Kafka: does not create the topic while the cluster has fewer brokers than this number.
-		Doc: "The replication factor of __consumer_offsets. With fewer brokers than this number, each broker has a replica, and more replicas are added as the cluster grows.",
+		Doc: "The replication factor of __consumer_offsets. With fewer brokers than this number, " +
+			"each broker has a replica, and more replicas are added as the cluster grows.",
 	},
 	{
 		Name: "offsets.topic.segment.bytes", Type: wire.TypeInt, Default: "104857600",

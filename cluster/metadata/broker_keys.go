@@ -46,7 +46,8 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	// Identity and addresses.
 	{
 		Name: "node.id", Type: wire.TypeInt, Default: "-1", validate: atLeast(-1),
-		Doc: "The id that a new broker requests; -1 lets the cluster choose the id. A broker does not start if its log directories already belong to another id.",
+		Doc: "The id that a new broker requests; -1 lets the cluster choose the id. " +
+			"A broker does not start if its log directories already belong to another id.",
 	},
 	{
 		Name: "broker.id", Type: wire.TypeInt, Default: "-1", validate: atLeast(-1), Synonyms: []Synonym{{Name: "broker.id"}, {Name: "node.id"}},
@@ -126,7 +127,8 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	},
 	{
 		Name: "log.cleanup.policy", Type: wire.TypeList, Default: "delete", Update: PerBroker,
-		Doc: "How records are removed: delete removes segments by age and by the size of the partition, compact keeps only the last record of each key. Both can be set together.",
+		Doc: "How records are removed: delete removes segments by age and by the size of the partition, " +
+			"compact keeps only the last record of each key. Both can be set together.",
 	},
 	{
 		Name: "log.cleaner.delete.retention.ms", Type: wire.TypeLong, Default: "86400000", Update: PerBroker,
@@ -196,11 +198,13 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	{
 		Name: "min.insync.replicas", Type: wire.TypeInt, Default: "1", Update: ClusterWide, ClusterOnly: true,
 		// Kafka: before KIP-966, each broker could have its own value. Troupe has one value for the cluster.
-		Doc: "How many replicas must be in sync for acks=all. All brokers share one value: the cluster takes it from the configuration of its first broker, and ignores the configuration of later brokers.",
+		Doc: "How many replicas must be in sync for acks=all. All brokers share one value: the cluster takes it from " +
+			"the configuration of its first broker, and ignores the configuration of later brokers.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", Update: ClusterWide, ClusterOnly: true,
-		Doc: "Whether a replica that may lack committed records can become leader when no other replica can. All brokers share one value, as for min.insync.replicas.",
+		Doc: "Whether a replica that may lack committed records can become leader when no other replica can. " +
+			"All brokers share one value, as for min.insync.replicas.",
 	},
 
 	// Disks, connections, limits.
@@ -215,12 +219,14 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	},
 	{
 		Name: "log.cleaner.dedupe.buffer.size", Type: wire.TypeLong, Default: "134217728", validate: atLeast(1 << 20), Update: PerBroker,
-		Doc: "The most memory that compaction uses for all log directories together, in bytes. Compaction needs about 12 bytes for each key in the part of a log that is not compacted yet.",
+		Doc: "The most memory that compaction uses for all log directories together, in bytes. " +
+			"Compaction needs about 12 bytes for each key in the part of a log that is not compacted yet.",
 	},
 	{
 		Name: "log.cleaner.io.max.bytes.per.second", Type: wire.TypeDouble, Default: "67108864", validate: atLeastOneByte, Update: PerBroker,
 		// Kafka: the default is no limit. Troupe's default is 64 MiB/s.
-		Doc: "The largest number of bytes per second that compaction reads and writes in each log directory. The limit keeps compaction from slowing down producers.",
+		Doc: "The largest number of bytes per second that compaction reads and writes in each log directory. " +
+			"The limit keeps compaction from slowing down producers.",
 	},
 	{
 		Name: "socket.request.max.bytes", Type: wire.TypeInt, Default: "104857600",
@@ -241,7 +247,9 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	{
 		Name: "replica.selector.class", Type: wire.TypeString, Unset: true, validate: oneOf(append([]string{""}, selectors...)...),
 		// Kafka: accepts any Java class. Troupe accepts only its two built-in selectors.
-		Doc: "Which replica consumers read from. With LeaderSelector, the default, they read from the leader. With RackAwareReplicaSelector, they read from an in-sync replica in the rack that their client.rack names (KIP-392). Names with Kafka's Java package are accepted, too.",
+		Doc: "Which replica consumers read from. With LeaderSelector, the default, they read from the leader. " +
+			"With RackAwareReplicaSelector, they read from an in-sync replica in the rack that their client.rack " +
+			"names (KIP-392). Names with Kafka's Java package are accepted, too.",
 	},
 	{
 		Name: "queued.max.request.bytes", Type: wire.TypeLong, Default: "268435456",
@@ -250,7 +258,8 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	},
 	{
 		Name: "quota.window.num", Type: wire.TypeInt, Default: "11",
-		Doc: "The number of samples over which the rates of clients with quotas are measured. A sample lasts quota.window.size.seconds. A client may use at once what its quota allows in quota.window.num - 1 samples.",
+		Doc: "The number of samples over which the rates of clients with quotas are measured. A sample lasts " +
+			"quota.window.size.seconds. A client may use at once what its quota allows in quota.window.num - 1 samples.",
 	},
 	{
 		Name: "quota.window.size.seconds", Type: wire.TypeInt, Default: "1",

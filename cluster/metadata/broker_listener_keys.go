@@ -62,7 +62,9 @@ func ParseConnectionOverrides(value string) (map[string]int, error) {
 var brokerListenerKeys = []ConfigKey{
 	{
 		Name: "ssl.keystore.location", Type: wire.TypeString, Unset: true, validate: accepted,
-		Doc: "The file with the private key and the certificates of the broker, for listeners with the protocol SSL or SASL_SSL: PEM, PKCS12 or JKS. In PEM, several files are possible, separated by commas. The broker adopts replaced files within seconds.",
+		Doc: "The file with the private key and the certificates of the broker, " +
+			"for listeners with the protocol SSL or SASL_SSL: PEM, PKCS12 or JKS. " +
+			"In PEM, several files are possible, separated by commas. The broker adopts replaced files within seconds.",
 	},
 	{
 		Name: "ssl.keystore.password", Type: wire.TypePassword, Unset: true, Sensitive: true, validate: accepted,

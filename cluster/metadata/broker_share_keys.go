@@ -52,12 +52,14 @@ var brokerShareKeys = []ConfigKey{
 	groupLimit("group.share.max.partition.max.record.locks", "4000", "The largest share.partition.max.record.locks that can be set for a group."),
 	{
 		Name: "share.coordinator.state.topic.num.partitions", Type: wire.TypeInt, Default: "50", validate: between(1, MaxPartitionsPerRequest),
-		Doc: "The number of partitions of __share_group_state when it is created. It cannot change later, because it determines in which partition a share group has its state.",
+		Doc: "The number of partitions of __share_group_state when it is created. " +
+			"It cannot change later, because it determines in which partition a share group has its state.",
 	},
 	{
 		Name: "share.coordinator.state.topic.replication.factor", Type: wire.TypeShort, Default: "3", validate: between(1, MaxReplicas),
 		// Kafka: does not create the topic while the cluster has fewer brokers than this number. Troupe creates it with fewer replicas.
-		Doc: "The replication factor of __share_group_state. With fewer brokers than this number, each broker has a replica, and more replicas are added as the cluster grows.",
+		Doc: "The replication factor of __share_group_state. With fewer brokers than this number, " +
+			"each broker has a replica, and more replicas are added as the cluster grows.",
 	},
 	{
 		Name: "share.coordinator.state.topic.min.isr", Type: wire.TypeShort, Default: "2", validate: atLeast(1),

@@ -18,12 +18,14 @@ var brokerTransactionKeys = []ConfigKey{
 	},
 	{
 		Name: "transaction.state.log.num.partitions", Type: wire.TypeInt, Default: "50", validate: between(1, MaxPartitionsPerRequest),
-		Doc: "The number of partitions of __transaction_state when it is created. It cannot change later, because it determines in which partition a transactional id has its state.",
+		Doc: "The number of partitions of __transaction_state when it is created. " +
+			"It cannot change later, because it determines in which partition a transactional id has its state.",
 	},
 	{
 		Name: "transaction.state.log.replication.factor", Type: wire.TypeShort, Default: "3", validate: between(1, MaxReplicas),
 		// Kafka: does not create the topic while the cluster has fewer brokers than this number. Troupe creates it with fewer replicas.
-		Doc: "The replication factor of __transaction_state. With fewer brokers than this number, each broker has a replica, and more replicas are added as the cluster grows.",
+		Doc: "The replication factor of __transaction_state. With fewer brokers than this number, " +
+			"each broker has a replica, and more replicas are added as the cluster grows.",
 	},
 	{
 		Name: "transaction.state.log.min.isr", Type: wire.TypeInt, Default: "2", validate: atLeast(1),

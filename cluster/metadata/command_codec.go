@@ -144,7 +144,8 @@ func DecodeCommand(b []byte) (Command, error) {
 	}
 	read := commandCodecs[kind].command
 	if read == nil {
-		return nil, fmt.Errorf("command of kind %d: %w: the controller does not know this command: upgrade the broker that is the controller: %w", kind, ErrTooNew, wire.UnsupportedVersion)
+		return nil, fmt.Errorf("command of kind %d: %w: the controller does not know this command: "+
+			"upgrade the broker that is the controller: %w", kind, ErrTooNew, wire.UnsupportedVersion)
 	}
 	c := read(&codec{r: r, longest: maxListLength}, nil)
 	r.close(outer)

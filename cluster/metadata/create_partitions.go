@@ -46,7 +46,9 @@ func (img *Image) morePartitions(m wire.MorePartitions, room int) (*PartitionsAd
 	switch {
 	case wire.IsInternalTopic(t.name):
 		// Kafka: adds the partitions. Then the brokers look for most groups in the wrong partition. Troupe refuses the request.
-		return nil, wire.Errorf(wire.InvalidTopic, "topic %s is internal, and its number of partitions cannot change: brokers need this number to find the coordinators of groups and transactions", t.name)
+		return nil, wire.Errorf(wire.InvalidTopic,
+			"topic %s is internal, and its number of partitions cannot change: "+
+				"brokers need this number to find the coordinators of groups and transactions", t.name)
 	case added == 0:
 		return nil, wire.Errorf(wire.InvalidPartitions, "topic %s has %d partitions already", t.name, t.partitions)
 	case added < 0:

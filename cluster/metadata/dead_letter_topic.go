@@ -44,14 +44,20 @@ func (l *Local) DeadLetterTopic(group wire.GroupID) (DeadLetterTopic, error) {
 	prefix, _ := l.Value(keyDeadLetterPrefix)
 	switch {
 	case t.Missing && !brokerBool(keyCreateDeadLetterTopics, l.sources()):
-		return t, wire.Errorf(wire.UnknownTopicOrPartition, "the dead letter topic %.300q of share group %.300q does not exist: create it with %s=true, or set %s=true on the brokers",
+		return t, wire.Errorf(wire.UnknownTopicOrPartition,
+			"the dead letter topic %.300q of share group %.300q does not exist: "+
+				"create it with %s=true, or set %s=true on the brokers",
 			t.Name, group, keyDeadLetters, keyCreateDeadLetterTopics)
 	case strings.HasPrefix(t.Name, "__"):
 		return t, wire.Errorf(wire.InvalidTopic, "the dead letter topic %.300q of share group %.300q is an internal topic: set another one", t.Name, group)
 	case !t.Missing && !l.topics.with(topic).DeadLetters:
-		return t, wire.Errorf(wire.TopicAuthorizationFailed, "topic %.300q does not accept the dead letters of share group %.300q: set %s=true for this topic", t.Name, group, keyDeadLetters)
+		return t, wire.Errorf(wire.TopicAuthorizationFailed,
+			"topic %.300q does not accept the dead letters of share group %.300q: set %s=true for this topic",
+			t.Name, group, keyDeadLetters)
 	case !strings.HasPrefix(t.Name, prefix):
-		return t, wire.Errorf(wire.InvalidTopic, "the name of the dead letter topic %.300q of share group %.300q does not begin with %q, as %s requires", t.Name, group, prefix, keyDeadLetterPrefix)
+		return t, wire.Errorf(wire.InvalidTopic,
+			"the name of the dead letter topic %.300q of share group %.300q does not begin with %q, as %s requires",
+			t.Name, group, prefix, keyDeadLetterPrefix)
 	}
 	return t, nil
 }

@@ -90,10 +90,14 @@ func (c ElectLeaders) elect(img *Image, env Env, t *topic, p *partition) error {
 		}
 		r.elect(p)
 		if p.leader == noLeader {
-			return wire.Errorf(wire.EligibleLeadersNotAvailable, "no replica of %s-%d can lead now: start a broker that has one, or retry in a few seconds if a broker has just failed", t.name, p.number)
+			return wire.Errorf(wire.EligibleLeadersNotAvailable,
+				"no replica of %s-%d can lead now: start a broker that has one, "+
+					"or retry in a few seconds if a broker has just failed", t.name, p.number)
 		}
 	case !r.electPreferred(p):
-		return wire.Errorf(wire.PreferredLeaderNotAvailable, "broker %d cannot lead %s-%d: the broker is not available, or its replica is damaged or not in sync", p.replicas[0], t.name, p.number)
+		return wire.Errorf(wire.PreferredLeaderNotAvailable,
+			"broker %d cannot lead %s-%d: the broker is not available, or its replica is damaged or not in sync",
+			p.replicas[0], t.name, p.number)
 	}
 	return nil
 }

@@ -216,7 +216,10 @@ func withEvent(events []wire.Event, e *wire.Event) []wire.Event {
 	for i := len(events) - 1; i >= max(len(events)-maxRepeats, 0); i-- {
 		if old := &events[i]; aboutPartitions(e) && old.Kind == e.Kind && old.Broker == e.Broker && old.Why == e.Why && e.Time.Sub(old.Last) < repeatTime {
 			old.Last = e.Last
-			old.Partitions, old.Elected, old.Offline, old.Unclean = old.Partitions+e.Partitions, old.Elected+e.Elected, old.Offline+e.Offline, old.Unclean+e.Unclean
+			old.Partitions += e.Partitions
+			old.Elected += e.Elected
+			old.Offline += e.Offline
+			old.Unclean += e.Unclean
 			return events
 		}
 	}

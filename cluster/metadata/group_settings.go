@@ -70,7 +70,9 @@ func (a *alteration) findGroup(name string) (resource, error) {
 		validate: func(next []Setting, changed func(string) bool) error {
 			a.addedGroupSettings += max(0, len(next)-len(settings))
 			if len(next) > len(settings) && len(a.img.clusterConfigs)+a.addedGroupSettings > maxGroupSettings {
-				return wire.Errorf(wire.PolicyViolation, "the cluster can have at most %d settings for groups and for all brokers together: delete the settings of groups that do not exist any more", maxGroupSettings)
+				return wire.Errorf(wire.PolicyViolation,
+					"the cluster can have at most %d settings for groups and for all brokers together: "+
+						"delete the settings of groups that do not exist any more", maxGroupSettings)
 			}
 			return validateGroupSettings(next, a.sources(), changed)
 		},

@@ -43,7 +43,8 @@ var groupShareKeys = []ConfigKey{
 	{
 		Name: KeyShareOffsetReset, Type: wire.TypeString, Default: "latest",
 		validate: func(value string) error { _, err := share.ParseReset(value); return err },
-		Doc:      "Where a share group starts to read a partition: earliest, latest, or by_duration:PnDTnHnMn.nS for records that are younger than this duration.",
+		Doc: "Where a share group starts to read a partition: " +
+			"earliest, latest, or by_duration:PnDTnHnMn.nS for records that are younger than this duration.",
 	},
 	{
 		Name: KeyShareIsolation, Type: wire.TypeString, Default: "read_uncommitted",
@@ -60,7 +61,8 @@ var groupShareKeys = []ConfigKey{
 	},
 	{
 		Name: KeyCopyDeadLetters, Type: wire.TypeBoolean, Default: "false",
-		Doc: "Whether a dead letter has the key, the value and the headers of the record. Otherwise its headers only say where the record is, and why it is dead.",
+		Doc: "Whether a dead letter has the key, the value and the headers of the record. " +
+			"Otherwise its headers only say where the record is, and why it is dead.",
 	},
 	{
 		Name: KeySharePause, Type: wire.TypeLong, Default: "0", validate: between(0, maxSharePause),

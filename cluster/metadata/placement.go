@@ -20,7 +20,9 @@ func (img *Image) placeReplicas(number TopicNumber, first, count, factor int) ([
 			"replication factor %d is larger than the number of brokers, which is %d without those that are being removed", factor, brokers)
 	}
 	if len(ring) == 0 {
-		return nil, wire.Errorf(wire.InvalidReplicationFactor, "none of the %d brokers can lead: each is fenced, shutting down or being removed, or has no log directory that works", len(img.brokers))
+		return nil, wire.Errorf(wire.InvalidReplicationFactor,
+			"none of the %d brokers can lead: each is fenced, shutting down or being removed, "+
+				"or has no log directory that works", len(img.brokers))
 	}
 	assignment := make([][]wire.BrokerID, count)
 	for i := range assignment {

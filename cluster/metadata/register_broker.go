@@ -75,7 +75,9 @@ func (c RegisterBroker) Decide(img *Image, env Env) Decision {
 		return Decision{Reply: RegisteredBroker{ID: c.ID}}
 	}
 	if old != nil && len(registeredDirectories(old.Directories, c.Directories)) > maxDirectories {
-		return refuse(wire.Errorf(wire.InvalidRegistration, "broker %d can register at most %d directories, including those that it no longer uses", c.ID, maxDirectories))
+		return refuse(wire.Errorf(wire.InvalidRegistration,
+			"broker %d can register at most %d directories, including those that it no longer uses",
+			c.ID, maxDirectories))
 	}
 	if old != nil && !old.Fenced && c.elsewhere(&old.Registration) {
 		return refuse(wire.Errorf(wire.DuplicateBrokerRegistration,

@@ -71,7 +71,9 @@ var (
 var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	{
 		Name: "cleanup.policy", Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
-		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is exceeded, compact keeps only the last record of each key. Both can be set together. With an empty list, every record is kept.",
+		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
+			"exceeded, compact keeps only the last record of each key. Both can be set together. " +
+			"With an empty list, every record is kept.",
 	},
 	{
 		Name: "retention.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: retentionSynonyms,
@@ -91,7 +93,8 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	},
 	{
 		Name: "segment.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: rollSynonyms,
-		Doc: "The age of a segment at which the next one begins, in milliseconds, even if the segment is not full. Retention can then delete the finished segment.",
+		Doc: "The age of a segment at which the next one begins, in milliseconds, even if the segment is not full. " +
+			"Retention can then delete the finished segment.",
 	},
 	{
 		Name: "segment.jitter.ms", Type: wire.TypeLong, Default: "0", Synonyms: jitterSynonyms,
@@ -113,25 +116,34 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	{
 		Name: "max.decompressed.message.bytes", Type: wire.TypeInt, Default: "2147483639", Synonyms: synonym("max.decompressed.message.bytes"),
 		// Kafka: decompresses every batch. Troupe decompresses a produced batch only in the cases that Doc names.
-		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the broker decompresses the batch, because the topic is compacted, has message.decompression.check.enable, or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
+		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the " +
+			"broker decompresses the batch, because the topic is compacted, has message.decompression.check.enable, " +
+			"or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
 	},
 	{
 		Name: keyCheckCompressed, Type: wire.TypeBoolean, Default: "false",
 		// Kafka: has no such key. Its topics behave as with the value true.
-		Doc: "Whether the broker decompresses every produced batch and validates its records, as Kafka does. This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
+		Doc: "Whether the broker decompresses every produced batch and validates its records, as Kafka does. " +
+			"This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
 	},
 	{
 		Name: "min.insync.replicas", Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym("min.insync.replicas"),
-		Doc: "How many replicas must be in sync for acks=all to be accepted. If a partition has fewer replicas, all of them must be in sync. A new topic with three replicas or more gets the value 2, unless the request or the dynamic configuration of the cluster sets this key.",
+		Doc: "How many replicas must be in sync for acks=all to be accepted. " +
+			"If a partition has fewer replicas, all of them must be in sync. A new topic with three replicas or more " +
+			"gets the value 2, unless the request or the dynamic configuration of the cluster sets this key.",
 	},
 	{
-		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", ClusterOnly: true, Synonyms: synonym("unclean.leader.election.enable"),
-		Doc: "Whether a replica that may lack committed records can become leader when no other replica can. With true, committed records can be lost. With false, the partition has no leader until a replica with all committed records is available.",
+		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", ClusterOnly: true,
+		Synonyms: synonym("unclean.leader.election.enable"),
+		Doc: "Whether a replica that may lack committed records can become leader when no other replica can. " +
+			"With true, committed records can be lost. " +
+			"With false, the partition has no leader until a replica with all committed records is available.",
 	},
 	{
 		Name: keyDurability, Type: wire.TypeString, Default: "fsync", Synonyms: synonym("log.durability"), validate: validateDurability,
 		// Kafka: has no such key. Its topics behave as with durability=replicated.
-		Doc: "When a record is durable. fsync: once it is on the disk of every in-sync replica. replicated: once every in-sync replica has it in memory. The value cannot change after the topic is created.",
+		Doc: "When a record is durable. fsync: once it is on the disk of every in-sync replica. " +
+			"replicated: once every in-sync replica has it in memory. The value cannot change after the topic is created.",
 	},
 	{
 		Name: "compression.type", Type: wire.TypeString, Default: "producer", Synonyms: synonym("compression.type"),
@@ -159,7 +171,8 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: wire.TypeLong, Default: "3600000", Synonyms: synonym("log.message.timestamp.after.max.ms"),
-		Doc: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds. If the timestamp of a record is one hour ahead, the record's segment is deleted one hour later. Ignored with LogAppendTime.",
+		Doc: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds. If the timestamp of " +
+			"a record is one hour ahead, the record's segment is deleted one hour later. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "flush.messages", Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.flush.interval.messages"), Effect: NoEffect,
@@ -179,7 +192,8 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	},
 	{
 		Name: "delete.retention.ms", Type: wire.TypeLong, Default: "86400000", Synonyms: synonym("log.cleaner.delete.retention.ms"),
-		Doc: "How long the tombstone of a deleted key is kept after the first compaction that has found it, in milliseconds. Consumers must read it within that time.",
+		Doc: "How long the tombstone of a deleted key is kept after the first compaction that has found it, " +
+			"in milliseconds. Consumers must read it within that time.",
 	},
 	{
 		Name: keyMinCompactionLag, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log.cleaner.min.compaction.lag.ms"),
@@ -187,7 +201,9 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 	},
 	{
 		Name: keyMaxCompactionLag, Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.cleaner.max.compaction.lag.ms"),
-		Doc: "The age at which a record becomes due for compaction, in milliseconds, even if min.cleanable.dirty.ratio is not reached. A new segment begins at that age at the latest, because compaction skips the newest segment.",
+		Doc: "The age at which a record becomes due for compaction, in milliseconds, " +
+			"even if min.cleanable.dirty.ratio is not reached. " +
+			"A new segment begins at that age at the latest, because compaction skips the newest segment.",
 	},
 	{
 		Name: "min.cleanable.dirty.ratio", Type: wire.TypeDouble, Default: "0.5", Synonyms: synonym("log.cleaner.min.cleanable.ratio"),

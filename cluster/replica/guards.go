@@ -100,7 +100,8 @@ func (g *Guards[T]) Admit(b Batch, bytes int, request T, now time.Time) (a Admis
 			return a, err
 		}
 		if held != nil && b.Sequence > held.first && g.producers.byID[b.Producer] == nil {
-			return a, wire.Errorf(wire.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but sequence %d is not appended yet", b.Producer, b.Sequence, held.first)
+			return a, wire.Errorf(wire.OutOfOrderSequenceNumber,
+				"producer %d sent sequence %d, but sequence %d is not appended yet", b.Producer, b.Sequence, held.first)
 		}
 		if held != nil && held.confirmed {
 			return a, nil

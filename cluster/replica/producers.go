@@ -73,7 +73,9 @@ func (p *Producers) Check(b Batch) (duplicate wire.ProducerBatch, isDuplicate bo
 	known := p.byID[b.Producer]
 	if known == nil {
 		if b.Version >= wire.TransactionV2 && b.Sequence > 0 {
-			return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber, "producer %d is unknown in this partition: its first batch has sequence %d, but must have sequence 0", b.Producer, b.Sequence)
+			return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber,
+				"producer %d is unknown in this partition: its first batch has sequence %d, but must have sequence 0",
+				b.Producer, b.Sequence)
 		}
 		return duplicate, false, nil
 	}
@@ -98,7 +100,9 @@ func (known *producer) fence(epoch wire.ProducerEpoch) error {
 func (known *producer) checkSequence(b Batch) (duplicate wire.ProducerBatch, isDuplicate bool, err error) {
 	if b.Epoch > known.epoch {
 		if b.Sequence != 0 {
-			return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber, "the first batch of producer %d in epoch %d has sequence %d, but must have sequence 0", b.Producer, b.Epoch, b.Sequence)
+			return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber,
+				"the first batch of producer %d in epoch %d has sequence %d, but must have sequence 0",
+				b.Producer, b.Epoch, b.Sequence)
 		}
 		return duplicate, false, nil
 	}
@@ -113,7 +117,8 @@ func (known *producer) checkSequence(b Batch) (duplicate wire.ProducerBatch, isD
 		expected = known.batches[n-1].LastSequence.Next(1)
 	}
 	if b.Sequence != expected {
-		return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber, "producer %d sent sequence %d, but sequence %d is next", b.Producer, b.Sequence, expected)
+		return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber,
+			"producer %d sent sequence %d, but sequence %d is next", b.Producer, b.Sequence, expected)
 	}
 	return duplicate, false, nil
 }

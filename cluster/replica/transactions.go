@@ -63,7 +63,9 @@ func (p *Producers) CheckMarker(m Marker) error {
 	// As in Kafka (KAFKA-20090), a marker with the largest epoch is accepted. Some coordinators have begun transactions with
 	// that epoch, and no higher epoch is left for the marker.
 	case m.Version >= wire.TransactionV2 && m.Epoch == known.epoch && known.currentTxnStart != wire.NoOffset && m.Epoch != math.MaxInt16:
-		return wire.Errorf(wire.InvalidProducerEpoch, "producer %d has an open transaction in epoch %d, which only a marker with a higher epoch can end", m.Producer, m.Epoch)
+		return wire.Errorf(wire.InvalidProducerEpoch,
+			"producer %d has an open transaction in epoch %d, which only a marker with a higher epoch can end",
+			m.Producer, m.Epoch)
 	case m.CoordinatorEpoch < known.coordinatorEpoch && m.CoordinatorEpoch >= 0:
 		return wire.Errorf(wire.TransactionCoordinatorFenced, "the marker is from coordinator epoch %d, but producer %d has one from epoch %d",
 			m.CoordinatorEpoch, m.Producer, known.coordinatorEpoch)
@@ -78,7 +80,9 @@ func (p *Producers) CheckMarker(m Marker) error {
 // Kafka: does not check this.
 func (p *Producers) CheckCoordinator(id wire.ProducerID, epoch int32) error {
 	if known := p.byID[id]; known != nil && epoch < known.coordinatorEpoch {
-		return wire.Errorf(wire.NotCoordinator, "the answer is from coordinator epoch %d, but producer %d has a marker from epoch %d", epoch, id, known.coordinatorEpoch)
+		return wire.Errorf(wire.NotCoordinator,
+			"the answer is from coordinator epoch %d, but producer %d has a marker from epoch %d",
+			epoch, id, known.coordinatorEpoch)
 	}
 	return nil
 }

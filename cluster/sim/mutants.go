@@ -85,16 +85,24 @@ var Mutants = play.Mutants[Profile]{
 	{Name: RejectionClearsPending, Does: "the leader drops a rejected proposal although the partition epoch has not risen", Focus: func(p *Profile) {
 		p.HoldProposals, p.FalseHints, p.CutOff = true, true, true
 	}},
-	{Name: EpochOnlyForChanges, Does: "the controller raises a partition epoch only if the leader, the leader epoch, the ISR or the ELR also changes", Focus: func(p *Profile) {
-		p.HoldProposals, p.Kill = true, true
-	}},
+	{
+		Name: EpochOnlyForChanges,
+		Does: "the controller raises a partition epoch only if the leader, the leader epoch, the ISR or the ELR also changes",
+		Focus: func(p *Profile) {
+			p.HoldProposals, p.Kill = true, true
+		},
+	},
 	{Name: FenceFromStaleImage, Does: "the controller fences a broker with a decision that is based on an old image"},
 	{Name: OlderPartitionEpoch, Does: "the controller accepts a proposal for an older partition epoch"},
-	{Name: StaleISRProposal, Does: "an ISR proposal names the present incarnation of a broker, although only an earlier one has acknowledged the records (KIP-903)", Focus: func(p *Profile) {
-		wiping(p)
-		// With these settings, a message with a follower's offsets can arrive after the follower has lost its disk.
-		p.Hostile, p.FaultEvery = true, time.Second
-	}},
+	{
+		Name: StaleISRProposal,
+		Does: "an ISR proposal names the present incarnation of a broker, although only an earlier one has acknowledged the records (KIP-903)",
+		Focus: func(p *Profile) {
+			wiping(p)
+			// With these settings, a message with a follower's offsets can arrive after the follower has lost its disk.
+			p.Hostile, p.FaultEvery = true, time.Second
+		},
+	},
 	{Name: WipeUnnoticed, Does: "a replaced disk keeps the directory id of the old disk", Focus: wiping},
 	{Name: RebootUnnoticed, Does: "a machine that lost power keeps its boot id", Focus: func(p *Profile) { p.Power, p.Replicated = true, true }},
 	{Name: IgnoreRun, Does: "a follower accepts messages for an earlier run of its actor", Focus: func(p *Profile) {
@@ -112,14 +120,26 @@ var Mutants = play.Mutants[Profile]{
 		p.Producers, p.FaultEvery, p.Damage, p.Kill, p.Pause, p.SlowImages, p.Partition = 3, 100*time.Millisecond, true, true, true, true, true
 	}},
 	{Name: SilentBrokerLeads, Does: "a new controller elects a broker that has not sent it a heartbeat yet", Focus: dyingTogether},
-	{Name: EligibleBesideLeader, Does: "a replica that leaves the ISR joins the ELR although the leader can commit records without it", Focus: func(p *Profile) {
-		p.Replicas, p.MinISR, p.Kill, p.FaultEvery = 2, 1, true, 300*time.Millisecond
-	}},
+	{
+		Name: EligibleBesideLeader,
+		Does: "a replica that leaves the ISR joins the ELR although the leader can commit records without it",
+		Focus: func(p *Profile) {
+			p.Replicas, p.MinISR, p.Kill, p.FaultEvery = 2, 1, true, 300*time.Millisecond
+		},
+	},
 	{Name: LeaderlessEmptiesELR, Does: "the controller empties the ELR of a partition that has no leader", Focus: dyingTogether},
-	{Name: ServeWithoutLease, Does: "a leader without a lease answers clients although its possible successors have not confirmed that it still leads", Focus: isolating},
-	{Name: StopWithoutLease, Does: "a leader without a lease answers no clients although its possible successors confirm that it still leads", Focus: func(p *Profile) {
-		p.NoController = true
-	}},
+	{
+		Name:  ServeWithoutLease,
+		Does:  "a leader without a lease answers clients although its possible successors have not confirmed that it still leads",
+		Focus: isolating,
+	},
+	{
+		Name: StopWithoutLease,
+		Does: "a leader without a lease answers no clients although its possible successors confirm that it still leads",
+		Focus: func(p *Profile) {
+			p.NoController = true
+		},
+	},
 	{Name: CountByArrival, Does: "a leader without a lease counts the age of a confirmation from the reply, not from the request", Focus: func(p *Profile) {
 		isolating(p)
 		p.Hostile, p.CutOff, p.Kill = true, true, false

@@ -102,7 +102,8 @@ func (r *replicaActor) follow(leader wire.BrokerID, epoch wire.LeaderEpoch, conf
 // newFollower creates a replica.Follower. The new Follower does not know yet whether its log matches the leader's log.
 func (r *replicaActor) newFollower() {
 	var effects replica.FollowerEffects
-	r.follower, effects = replica.NewFollower(r.self(), r.leaderID, r.epoch, r.followerLog(), !r.w.profile.Replicated, r.confirmed || r.w.mutant == JoinBeforeImage)
+	confirmed := r.confirmed || r.w.mutant == JoinBeforeImage
+	r.follower, effects = replica.NewFollower(r.self(), r.leaderID, r.epoch, r.followerLog(), !r.w.profile.Replicated, confirmed)
 	r.watermark = r.follower.HighWatermark()
 	r.performFollowing(effects)
 }

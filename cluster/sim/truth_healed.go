@@ -54,7 +54,8 @@ func (t *truth) checkLogs(img *metadata.Image, state *wire.Partition) {
 		case m.process.image.Index() != img.Index():
 			w.Violate("broker %d has image %d at the end, want %d", b, m.process.image.Index(), img.Index())
 		case r.watermark != c.end || own.end != c.end:
-			w.Violate("p%d: at the end the log of broker %d is [%d, %d) with high watermark %d; want log end and high watermark at %d, the end of the leader's log",
+			w.Violate("p%d: at the end the log of broker %d is [%d, %d) with high watermark %d; "+
+				"want log end and high watermark at %d, the end of the leader's log",
 				t.number, b, own.start, own.end, r.watermark, c.end)
 		case !slices.Equal(own.batches[own.index(from):], c.batches[c.index(from):]):
 			w.Violate("p%d: at the end the log of broker %d differs from the leader's", t.number, b)

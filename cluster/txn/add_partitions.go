@@ -27,7 +27,10 @@ func (c *Coordinator) addPartitions(t *turn, r *request, q *wire.AddPartitions) 
 // The list "also" has all partitions of the same produce request, or is nil (AddPartitions.Also). If a partition in the list
 // "added" is new to the transaction, addTo adds the partitions in "also" too, except those that do not exist. So the coordinator
 // logs one record for the whole request, instead of one for each partition.
-func (c *Coordinator) addTo(t *turn, r *request, x *transaction, by wire.ProducerIdentity, added, also []wire.TopicNamePartition, version wire.TransactionVersion) {
+func (c *Coordinator) addTo(
+	t *turn, r *request, x *transaction, by wire.ProducerIdentity,
+	added, also []wire.TopicNamePartition, version wire.TransactionVersion,
+) {
 	switch {
 	case x != nil && x.state.prepared():
 		// The producer may already use its next producer id, which x.identity gets only at the end of the previous
@@ -78,7 +81,8 @@ func (c *Coordinator) verifyPartitions(t *turn, r *request, x *transaction, q *w
 		reply := &wire.AddedPartitions{Errs: make([]error, len(q.Partitions))}
 		for i, p := range q.Partitions {
 			if !x.has(p) {
-				reply.Errs[i] = wire.Errorf(wire.TransactionAbortable, "partition %d of topic %q is not in the transaction: abort the transaction", p.Partition, p.Topic)
+				reply.Errs[i] = wire.Errorf(wire.TransactionAbortable,
+					"partition %d of topic %q is not in the transaction: abort the transaction", p.Partition, p.Topic)
 			}
 		}
 		c.answer(t, r, x, reply)
@@ -127,5 +131,7 @@ func checkPartition(view wire.View, p wire.TopicNamePartition) error {
 
 // errMapping is the error for a producer id that does not belong to the transactional id.
 func errMapping(id wire.TransactionalID) error {
-	return wire.Errorf(wire.InvalidProducerIDMapping, "the producer id does not belong to transactional id %.300q, or the transactional id has expired: create a new producer", id)
+	return wire.Errorf(wire.InvalidProducerIDMapping,
+		"the producer id does not belong to transactional id %.300q, or the transactional id has expired: "+
+			"create a new producer", id)
 }

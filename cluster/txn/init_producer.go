@@ -82,14 +82,18 @@ func (c *Coordinator) validateInit(id wire.TransactionalID, q *wire.InitProducer
 	case (q.Producer == wire.NoProducer) != (q.Epoch < 0):
 		return wire.Errorf(wire.InvalidRequest, "the request must have both a producer id and an epoch, or neither")
 	case timeout <= 0 || timeout > c.config.MaxTimeout:
-		return wire.Errorf(wire.InvalidTransactionTimeout, "the transaction timeout of %s is not between 1 ms and %s (transaction.max.timeout.ms)", timeout, c.config.MaxTimeout)
+		return wire.Errorf(wire.InvalidTransactionTimeout,
+			"the transaction timeout of %s is not between 1 ms and %s (transaction.max.timeout.ms)",
+			timeout, c.config.MaxTimeout)
 	}
 	return nil
 }
 
 // errFenced explains why a producer may not continue.
 func errFenced(x *transaction, given wire.ProducerIdentity) error {
-	return wire.Errorf(wire.ProducerFenced, "transactional id %.300q has producer id %d and epoch %d, but the request has %d and %d: another producer has taken over, or a transaction has timed out",
+	return wire.Errorf(wire.ProducerFenced,
+		"transactional id %.300q has producer id %d and epoch %d, but the request has %d and %d: "+
+			"another producer has taken over, or a transaction has timed out",
 		x.id, x.identity.Producer, x.identity.Epoch, given.Producer, given.Epoch)
 }
 

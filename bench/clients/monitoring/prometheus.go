@@ -25,7 +25,8 @@ type Prometheus struct {
 
 // Start starts Prometheus with a configuration. Its data is in the directory of the configuration.
 func Start(ctx context.Context, config, address string) (*Prometheus, error) {
-	process, err := testbed.StartProgram(exec.CommandContext(ctx, "prometheus", "--config.file", config, "--web.listen-address", address, //nolint:gosec // arguments of a test
+	process, err := testbed.StartProgram(exec.CommandContext(ctx, "prometheus", //nolint:gosec // arguments of a test
+		"--config.file", config, "--web.listen-address", address,
 		"--storage.tsdb.path", filepath.Join(filepath.Dir(config), "data")))
 	return &Prometheus{address, process}, err
 }

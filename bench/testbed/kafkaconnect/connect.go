@@ -30,7 +30,10 @@ func Build(ctx context.Context) (string, error) {
 // StartMirrorMaker starts MirrorMaker 2 with a properties file that it writes to the directory work. The internal topics of MirrorMaker and the
 // copied topics get the given number of replicas. -1 stands for the default of the brokers.
 func StartMirrorMaker(jars, work string, replicas int, settings string) (*testbed.Program, error) {
-	for _, topics := range []string{"", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.", "config.storage.", "offset.storage.", "status.storage."} {
+	for _, topics := range []string{
+		"", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.",
+		"config.storage.", "offset.storage.", "status.storage.",
+	} {
 		settings += fmt.Sprintf("%sreplication.factor = %d\n", topics, replicas)
 	}
 	file, err := os.CreateTemp(work, "mirror-*.properties")

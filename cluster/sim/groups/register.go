@@ -256,7 +256,9 @@ func (t *truth) checkRecords(by *coordinator, records []group.Record) {
 				t.violate("%v: the offset expires although %s subscribes to the topic", p, member.id)
 			}
 			state := by.group.Listed().State
-			if empty := state == wire.GroupEmpty || state == wire.GroupDead; empty && w.Now()-t.emptySince < w.profile.Retention-timerTolerance && !w.profile.Skew {
+			empty := state == wire.GroupEmpty || state == wire.GroupDead
+			early := w.Now()-t.emptySince < w.profile.Retention-timerTolerance
+			if empty && early && !w.profile.Skew {
 				t.violate("%v: the offset expires %v after the last member left, before the retention time of %v", p, w.Now()-t.emptySince, w.profile.Retention)
 			}
 		}

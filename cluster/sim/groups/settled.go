@@ -68,7 +68,8 @@ func (w *World) checkOpen() {
 		if c == nil {
 			continue
 		}
-		if longest := w.profile.RebalanceTimeout + w.profile.Session + 5*time.Second; w.Now()-c.sentAt > longest || c.coordinator == nil || c.coordinator.ended {
+		longest := w.profile.RebalanceTimeout + w.profile.Session + 5*time.Second
+		if w.Now()-c.sentAt > longest || c.coordinator == nil || c.coordinator.ended {
 			w.Violate("call %d was not answered within %v: %s", id, w.Now()-c.sentAt, show(c.request))
 			return
 		}

@@ -282,13 +282,15 @@ func (t *truth) checkCommitDecision(q *wire.CommitOffsets, reply *wire.Committed
 	}
 	tooOld := t.classic() && (q.Generation < t.newestJoined || q.Generation < t.newestAssigned) || q.Generation < m.epoch || q.Generation < m.minEpoch
 	if tooOld && !w.isStreams(t.id) { // a member of a Streams group may use an earlier epoch for partitions that it kept
-		t.violate("commit of %s in generation %d was accepted; the member received generation %d and must have at least %d, the newest generation is %d, and the newest with assignments is %d",
+		t.violate("commit of %s in generation %d was accepted; the member received generation %d and must have at least %d, "+
+			"the newest generation is %d, and the newest with assignments is %d",
 			q.Member, q.Generation, m.epoch, m.minEpoch, t.newestJoined, t.newestAssigned)
 	}
 	for i, err := range reply.Errs {
 		p, id := namedPartition{q.Offsets[i].Topic, q.Offsets[i].Partition}, w.commits[q.Offsets[i].Metadata].topic
 		if h, ok := t.owners[p]; err == nil && ok && h.topic == id && !id.IsZero() && h.member != q.Member && !m.hasSameInstance(t.members[h.member]) {
-			t.violate("%v: commit of %s in generation %d was accepted, but %s received the partition in generation %d", p, q.Member, q.Generation, h.member, h.epoch)
+			t.violate("%v: commit of %s in generation %d was accepted, but %s received the partition in generation %d",
+				p, q.Member, q.Generation, h.member, h.epoch)
 		}
 	}
 }

@@ -23,7 +23,9 @@ func (t *truth) checkSync(c *coordinator, of *call, q *wire.SyncGroup, reply *wi
 	}
 	g := t.generation(q.Generation)
 	if intended := g.plans; len(intended) > 0 { // empty if this generation began in a KIP-848 group, which has no leader to plan it
-		g.plans = slices.DeleteFunc(slices.Clone(intended), func(i assignmentPlan) bool { return !slices.Equal(i.partitionsOf(q.Member, q.Instance), partitions) })
+		g.plans = slices.DeleteFunc(slices.Clone(intended), func(i assignmentPlan) bool {
+			return !slices.Equal(i.partitionsOf(q.Member, q.Instance), partitions)
+		})
 		if len(g.plans) == 0 {
 			t.violate("generation %d: %s received %v, but the leader planned %v", q.Generation, q.Member, partitions, intended)
 		}

@@ -31,7 +31,8 @@ func (w *World) heal() {
 func (w *World) checkSettled() string {
 	for _, p := range w.partitions {
 		if p.committed != p.end || p.ledger.start != p.end {
-			return fmt.Sprintf("the start offset of partition %d is %d, the high watermark is %d, and the log ends at %d", p.number, p.ledger.start, p.committed, p.end)
+			return fmt.Sprintf("the start offset of partition %d is %d, the high watermark is %d, and the log ends at %d",
+				p.number, p.ledger.start, p.committed, p.end)
 		}
 	}
 	return ""

@@ -54,7 +54,8 @@ var Mutants = play.Mutants[Profile]{
 	{Name: CutKeepsIndex, Does: "a truncated log still has the removed markers in its index of aborted transactions", Focus: func(p *Profile) {
 		moving(p)
 		p.FaultEvery, p.Writers, p.Processors, p.Pause = 100*time.Millisecond, 3, 0, 20*time.Millisecond
-		p.Kill, p.Restart, p.PauseBroker, p.Crash, p.Zombies, p.Topics, p.Tools, p.Compact, p.Expire = false, false, false, false, false, false, false, false, false
+		p.Kill, p.Restart, p.PauseBroker, p.Crash, p.Zombies = false, false, false, false, false
+		p.Topics, p.Tools, p.Compact, p.Expire = false, false, false, false
 	}},
 	{Name: SnapshotForgetsOpen, Does: "the snapshots of the producer state leave out open transactions", Focus: moving},
 	{
@@ -72,7 +73,11 @@ var Mutants = play.Mutants[Profile]{
 	{Name: StableFetchIgnoresPending, Does: "a member begins at an offset that an open transaction is about to change", Focus: func(p *Profile) {
 		p.Writers, p.Processors, p.SlowClients, p.Crash, p.Session = 1, 3, true, true, time.Second
 	}},
-	{Name: AbortedRecordReplacesKey, Does: "compaction removes a record because an aborted transaction has written a record with the same key", Focus: compacting},
+	{
+		Name:  AbortedRecordReplacesKey,
+		Does:  "compaction removes a record because an aborted transaction has written a record with the same key",
+		Focus: compacting,
+	},
 	{Name: MarkerCompactedBeforeData, Does: "compaction removes a marker before the records of its transaction", Focus: compacting},
 }
 

@@ -108,7 +108,8 @@ func (t *truth) onReceived(r *reader, b *batch) {
 	for offset := s.input.from; offset < s.input.upTo; offset++ {
 		at := inputRecord{s.input.partition, offset}
 		if before := t.consumed[at]; before != nil {
-			t.w.Violate("%s: input record %d of partition %d was processed twice, in transactions %d and %d", r.name, offset, at.partition, before.of.number, s.of.number)
+			t.w.Violate("%s: input record %d of partition %d was processed twice, in transactions %d and %d",
+				r.name, offset, at.partition, before.of.number, s.of.number)
 		}
 		if t.consumed == nil {
 			t.consumed = make(map[inputRecord]*sent)

@@ -84,13 +84,25 @@ func Invalid(duration time.Duration, faults int, text string) *chaos.Result {
 	for i := range 12 {
 		r.Witnesses = append(r.Witnesses, history.Finding{
 			Kind: history.Lost, Place: fmt.Sprintf("chaos/%d", i%partitions), At: duration / 2,
-			Around: []string{fmt.Sprintf("record %d:%d of franz-go, sent at 30.1000 s, acknowledged at 30.1034 s with offset %d", i%partitions, 1710+i, 9120+i), "first fault afterwards: kill at 30.5 s, broker 2" + text},
-			Text:   fmt.Sprintf("record %d of writer %d is missing; it was acknowledged at offset %d, 3.4ms after it was sent %s", 1710+i, i%partitions, 9120+i, text),
+			Around: []string{
+				fmt.Sprintf("record %d:%d of franz-go, sent at 30.1000 s, acknowledged at 30.1034 s with offset %d",
+					i%partitions, 1710+i, 9120+i),
+				"first fault afterwards: kill at 30.5 s, broker 2" + text,
+			},
+			Text: fmt.Sprintf("record %d of writer %d is missing; "+
+				"it was acknowledged at offset %d, 3.4ms after it was sent %s", 1710+i, i%partitions, 9120+i, text),
 		})
 	}
 	r.Witnesses = append(r.Witnesses,
-		history.Finding{Kind: history.Inconsistent, Place: "chaos/3", Text: "offset 9122: record 7 of writer 3 according to franz-go at the end, record 9 of writer 9 according to wire/client during the run"},
-		history.Finding{Kind: history.Diverged, Place: "chaos/0", Text: "the replica of broker 2 ends at offset 9100, but records below offset 9130 were read" + text})
+		history.Finding{
+			Kind: history.Inconsistent, Place: "chaos/3",
+			Text: "offset 9122: record 7 of writer 3 according to franz-go at the end, " +
+				"record 9 of writer 9 according to wire/client during the run",
+		},
+		history.Finding{
+			Kind: history.Diverged, Place: "chaos/0",
+			Text: "the replica of broker 2 ends at offset 9100, but records below offset 9130 were read" + text,
+		})
 	r.Errors["franz-go: "+text] = 17
 	for _, f := range r.Timeline {
 		f.Text += text

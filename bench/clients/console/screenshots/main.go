@@ -108,7 +108,13 @@ func startClients(ctx context.Context, addresses []string) error {
 	for _, c := range []struct {
 		group, topic string
 		records      int // number of records after which the consumer leaves the group; 0 if it stays
-	}{{"billing", "payments", 0}, {"fulfilment", "orders", 0}, {"fulfilment", "orders", 0}, {"search-index", "stock.changes", 0}, {"invoices", "orders", 2000}} {
+	}{
+		{"billing", "payments", 0},
+		{"fulfilment", "orders", 0},
+		{"fulfilment", "orders", 0},
+		{"search-index", "stock.changes", 0},
+		{"invoices", "orders", 2000},
+	} {
 		consumer, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ClientID(c.group), kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topic))
 		if err != nil {
 			return err
