@@ -152,8 +152,11 @@ func (l *Log) CleanedOffset() wire.Offset { return wire.Offset(l.cleaned.Load())
 func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) error {
 	start, generation := l.StartOffset(), l.Generation() // read these values first, to notice any later change
 	sources, limit, err := l.compactable(now)
-	if err != nil || len(sources) == 0 || limit <= l.CleanedOffset() && !l.tombstonesDue(now) {
+	if err != nil || len(sources) == 0 {
 		return err
+	}
+	if dirty := limit > l.CleanedOffset(); !dirty && !l.tombstonesDue(now) {
+		return nil
 	}
 	c := &compaction{
 		log: l, cfg: *l.config.Load(), now: now, spend: spend, cleaned: l.CleanedOffset(), limit: limit, generation: generation,

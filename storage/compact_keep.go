@@ -49,11 +49,16 @@ func (c *compaction) keeps(b *locatedBatch, rule *keepRule, index int64) bool {
 		// Compaction removes records without a key, as in Kafka. Such records are older than the topic's setting
 		// cleanup.policy=compact, because a compacted topic refuses them.
 		return false
-	case c.record.Value == nil && b.HasDeleteHorizon() && offset < c.cleaned && c.now.UnixMilli() >= b.BaseTimestamp &&
-		c.removesDeletion(offset):
+	case c.record.Value == nil && c.tombstoneExpired(b, offset) && c.removesDeletion(offset):
 		return false
 	case offset >= rule.keyedFrom && offset >= c.cleaned:
 		return rule.marked.has(index)
 	}
 	return !c.keys.has(c.keys.of(c.record.Key))
+}
+
+// tombstoneExpired returns whether an earlier compaction has passed the tombstone at an offset, and the delete horizon
+// of its batch is reached.
+func (c *compaction) tombstoneExpired(b *locatedBatch, offset wire.Offset) bool {
+	return b.HasDeleteHorizon() && offset < c.cleaned && c.now.UnixMilli() >= b.BaseTimestamp
 }

@@ -88,7 +88,9 @@ func (d *Dir) leftovers() []string {
 	}
 	var names []string
 	for _, entry := range entries {
-		if entry.IsDir() && strings.HasSuffix(entry.Name(), deletedDirMark) || !entry.IsDir() && strings.HasSuffix(entry.Name(), tmpSuffix) {
+		deletedLog := entry.IsDir() && strings.HasSuffix(entry.Name(), deletedDirMark)
+		temporaryFile := !entry.IsDir() && strings.HasSuffix(entry.Name(), tmpSuffix)
+		if deletedLog || temporaryFile {
 			names = append(names, filepath.Join(d.path, entry.Name()))
 		}
 	}

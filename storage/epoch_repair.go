@@ -265,8 +265,9 @@ func (l *Log) rebuildEpochs(old []EpochStart, durable wire.Offset) (overruled in
 		h, err := w.header()
 		for ; err == nil; h, err = w.header() {
 			last := l.lastEpoch()
-			if h.LeaderEpoch != last && last != wire.NoEpoch && h.LastOffset() < durable && epochAt(old, h.LastOffset()) == last &&
-				!slices.ContainsFunc(old, func(e EpochStart) bool { return e.LeaderEpoch == h.LeaderEpoch }) {
+			beginsEpoch := h.LeaderEpoch != last && last != wire.NoEpoch
+			contradictsOld := beginsEpoch && h.LastOffset() < durable && epochAt(old, h.LastOffset()) == last
+			if contradictsOld && !slices.ContainsFunc(old, func(e EpochStart) bool { return e.LeaderEpoch == h.LeaderEpoch }) {
 				h.LeaderEpoch = last
 				overruled++
 			}

@@ -27,8 +27,14 @@ var (
 func (r *recovery) checkLast(w *walker, h *record.Header) error {
 	cfg := r.l.config.Load()
 	// In a compacted log, a damaged base offset may also have closed the gap before the batch. The log then ends too early.
-	endsEarly := cfg.Compact && h.NextOffset() < r.durable && w.pos+int64(h.Size()) == w.limit
-	if !w.followsGap(h) && !endsEarly || h.NextOffset() == r.durable || r.truncated || w.segment != r.l.active() {
+	endsFile := w.pos+int64(h.Size()) == w.limit
+	endsEarly := cfg.Compact && h.NextOffset() < r.durable && endsFile
+	suspect := w.followsGap(h) || endsEarly
+	confirmed := h.NextOffset() == r.durable // the batch ends at the recovery point
+	if !suspect || confirmed {
+		return nil
+	}
+	if mayBeLast := !r.truncated && w.segment == r.l.active(); !mayBeLast {
 		return nil
 	}
 	switch following, err := w.following(h); {

@@ -131,8 +131,9 @@ func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err err
 func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermark wire.Offset) (size int64, due bool, err error) {
 	s, size, next, ok := l.segmentAt(i)
 	cfg := l.config.Load()
+	hasRecords, committed := ok && size != 0, next <= highWatermark
 	switch {
-	case !ok || size == 0 || next > highWatermark || !cfg.Delete:
+	case !hasRecords || !committed || !cfg.Delete:
 		return size, false, nil
 	case cfg.RetentionBytes >= 0 && logSize-size >= cfg.RetentionBytes:
 		return size, true, nil

@@ -30,8 +30,8 @@ func (l *Log) endsInside(h *record.Header) bool {
 	l.mu.RLock()
 	empty := len(l.segments) == 1 && l.active().size == 0
 	l.mu.RUnlock()
-	return empty && l.StartOffset() == end &&
-		0 <= h.BaseOffset && h.BaseOffset < end && end <= h.LastOffset()
+	inside := 0 <= h.BaseOffset && h.BaseOffset < end && end <= h.LastOffset()
+	return empty && l.StartOffset() == end && inside
 }
 
 // startInside writes the first batch of an empty log whose start lies inside the batch. If it returns an error, the log

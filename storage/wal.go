@@ -133,7 +133,9 @@ func (w *WAL) Append(hardState []byte, entries []WALEntry) error {
 	}
 	last, bytes := w.lastIndex, 0
 	for i, e := range entries {
-		if i == 0 && e.Index > last+1 || i > 0 && e.Index != last+1 || e.Index == 0 {
+		replaces := i == 0 && e.Index < last+1 // only the first entry may go back, and replace the end of the log
+		follows := e.Index == last+1
+		if !replaces && !follows || e.Index == 0 {
 			return fmt.Errorf("append to metadata log: entry %d does not follow %d", e.Index, last)
 		}
 		last, bytes = e.Index, bytes+len(e.Data)
@@ -163,7 +165,7 @@ func (w *WAL) Append(hardState []byte, entries []WALEntry) error {
 // SaveSnapshot saves a snapshot that covers the log's entries up to s.Index, and removes segments and snapshots that
 // are no longer needed. The later entries stay.
 func (w *WAL) SaveSnapshot(s WALSnapshot) error {
-	if w.err == nil && (s.Index > w.lastIndex || len(w.snapshots) > 0 && s.Index <= w.snapshots[len(w.snapshots)-1].index) {
+	if w.err == nil && (s.Index > w.lastIndex || w.snapshotCovers(s.Index)) {
 		return fmt.Errorf("snapshot of metadata log: index %d must be above that of the last snapshot, and at most %d, "+
 			"the index of the last entry", s.Index, w.lastIndex)
 	}
@@ -173,10 +175,15 @@ func (w *WAL) SaveSnapshot(s WALSnapshot) error {
 // InstallSnapshot replaces the whole log with a snapshot, and sets the hard state. The log need not have the entries
 // that the snapshot covers.
 func (w *WAL) InstallSnapshot(hardState []byte, s WALSnapshot) error {
-	if w.err == nil && (s.Index == 0 || len(w.snapshots) > 0 && s.Index <= w.snapshots[len(w.snapshots)-1].index) {
+	if w.err == nil && (s.Index == 0 || w.snapshotCovers(s.Index)) {
 		return fmt.Errorf("install snapshot in metadata log: index %d must be above that of the last snapshot", s.Index)
 	}
 	return w.snapshot(s, hardState, true)
+}
+
+// snapshotCovers returns whether the last snapshot covers the entry with an index.
+func (w *WAL) snapshotCovers(index uint64) bool {
+	return len(w.snapshots) > 0 && index <= w.snapshots[len(w.snapshots)-1].index
 }
 
 func (w *WAL) snapshot(s WALSnapshot, hardState []byte, replaces bool) error {

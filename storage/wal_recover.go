@@ -71,7 +71,8 @@ func (w *WAL) read() (found walFound, err error) {
 			found.size, torn = end, int64(len(content))-end
 		}
 	}
-	if len(r.segments) == 0 && (snapshots || len(found.sequences) > 0 && found.sequences[0] > 1) {
+	hadSegments := snapshots || len(found.sequences) > 0 && found.sequences[0] > 1
+	if hadSegments && len(r.segments) == 0 {
 		return found, &WALDamage{File: w.dir, Reason: "the segments (*.wal) are missing or empty"}
 	}
 	found.state, err = w.chooseState(r)

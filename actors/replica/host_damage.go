@@ -93,6 +93,8 @@ func (h *Host) leaveDamaged(msg *conditionReported) {
 // the ISR.
 func (h *Host) superseded(image *metadata.Local, state *wire.Partition) bool {
 	self, _ := image.Registration(h.Sys.Self)
-	return self.Incarnation == h.Sys.Incarnation && state.Leader != wire.NoBroker && state.Leader != h.Sys.Self &&
-		!slices.Contains(state.ISR, h.Sys.Self) && !slices.Contains(state.ELR, h.Sys.Self)
+	registered := self.Incarnation == h.Sys.Incarnation
+	otherLeads := state.Leader != wire.NoBroker && state.Leader != h.Sys.Self
+	candidate := slices.Contains(state.ISR, h.Sys.Self) || slices.Contains(state.ELR, h.Sys.Self)
+	return registered && otherLeads && !candidate
 }

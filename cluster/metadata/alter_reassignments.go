@@ -119,12 +119,14 @@ func (img *Image) validateTarget(t *topic, p *partition, target []wire.BrokerID)
 // cancelReassignment removes the replicas that a reassignment was adding. It returns an error if only these replicas are
 // known to have all committed records.
 func (img *Image) cancelReassignment(t *topic, p *partition) error {
+	onlyAddedInISR := p.isr != 0 && p.isr&^p.adding == 0
+	onlyAddedInELR := p.isr == 0 && p.elr != 0 && p.elr&^p.adding == 0
 	switch {
 	case p.adding|p.removing == 0:
 		return wire.Errorf(wire.NoReassignmentInProgress, "%s-%d is not being reassigned", t.name, p.number)
 	case p.adding == 0:
 		p.removing, p.assigned = 0, true
-	case p.isr != 0 && p.isr&^p.adding == 0, p.isr == 0 && p.elr != 0 && p.elr&^p.adding == 0:
+	case onlyAddedInISR || onlyAddedInELR:
 		return wire.Errorf(wire.InvalidReplicaAssignment,
 			"none of the original replicas of %s-%d is in sync: wait until one of them is in sync, then cancel again",
 			t.name, p.number)

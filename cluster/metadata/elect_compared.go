@@ -16,7 +16,9 @@ func (r *rules) chooseFrom(p *partition, candidates ReplicaSet) (leader int8, wa
 		candidates = intact
 	}
 	leader = r.firstUsable(p, candidates)
-	if leader == noLeader || candidates&p.isr != 0 || candidates.size() == 1 || !r.needsReports {
+	inSync := candidates&p.isr != 0
+	compares := r.needsReports && !inSync && candidates.size() != 1
+	if leader == noLeader || !compares {
 		return leader, false
 	}
 	reported, best := r.compareReports(p, candidates)

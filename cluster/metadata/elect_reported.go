@@ -23,7 +23,8 @@ func (c ElectReported) Decide(img *Image, env Env) Decision {
 			r.unclean = false
 		}
 		for p := range t.all {
-			if p.leader != noLeader || c.Patient && p.recovered() || len(changes) == MaxPartitionsPerRequest {
+			hasLeader, full := p.leader != noLeader, len(changes) == MaxPartitionsPerRequest
+			if hasLeader || c.Patient && p.recovered() || full {
 				continue
 			}
 			wasAwaiting := p.awaiting

@@ -190,7 +190,9 @@ func (l *Liveness) Silent(id wire.BrokerID, now time.Time) bool {
 // To fence brokers, Tick passes at least the duration of a lease as the limit. Until its lease ends, a disconnected leader
 // still answers consumers. If another leader were elected earlier, these consumers would miss the new leader's records.
 func (s *session) gone(now time.Time, limit time.Duration) bool {
-	return s.refused && !s.disproved || (s.failed || s.refused) && now.Sub(s.renewed) > limit
+	ended := s.refused && !s.disproved
+	suspected := s.failed || s.refused
+	return ended || suspected && now.Sub(s.renewed) > limit
 }
 
 // mayStop reports whether a broker that shuts down can stop now: it leads no partition that another available replica

@@ -63,6 +63,7 @@ func (img *Image) Superseded(id wire.TopicID, number int32, of wire.BrokerID) bo
 
 func (img *Image) superseded(p *partition, replica int) bool {
 	b := img.broker(p.replicas[replica])
-	return p.uncleanEpoch > 0 && p.leader != noLeader && !(p.isr | p.elr | p.lastKnownELR).has(replica) &&
-		b != nil && b.offline(p.dirs[replica])
+	ledAfterUncleanElection := p.uncleanEpoch > 0 && p.leader != noLeader
+	candidate := (p.isr | p.elr | p.lastKnownELR).has(replica)
+	return ledAfterUncleanElection && !candidate && b != nil && b.offline(p.dirs[replica])
 }

@@ -138,7 +138,8 @@ func (g *group) fit(id uint64) bool {
 // keepsUp reports whether a member has caught up with the log, and can vote. A learner with Match 0 may never have
 // responded. So it has not caught up, even if the log is short.
 func (g *group) keepsUp(m RaftMember) bool {
-	return g.alive(m) && m.Match > 0 && m.Match+maxCaughtUpLag >= g.state.Commit && g.fit(m.ID)
+	caughtUp := m.Match > 0 && m.Match+maxCaughtUpLag >= g.state.Commit
+	return g.alive(m) && caughtUp && g.fit(m.ID)
 }
 
 func (g *group) alive(m RaftMember) bool { return m.ID == g.state.Self || m.Silent < recently }
@@ -151,7 +152,11 @@ func (g *group) leaves(m RaftMember) bool {
 
 // dead reports whether a member has to be replaced: it leaves, or its broker has been silent and fenced for deadAfter.
 func (g *group) dead(m RaftMember) bool {
-	return g.leaves(m) || m.ID != g.state.Self && m.Silent >= deadAfter && g.live.FencedFor(g.img.brokerByRaftID(m.ID).ID, g.now) >= deadAfter
+	if g.leaves(m) {
+		return true
+	}
+	silent := m.ID != g.state.Self && m.Silent >= deadAfter
+	return silent && g.live.FencedFor(g.img.brokerByRaftID(m.ID).ID, g.now) >= deadAfter
 }
 
 // candidates returns the learners that can become voters, in the order of spread. They have kept up with the log for at

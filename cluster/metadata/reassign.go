@@ -98,8 +98,11 @@ func (img *Image) removeReplicas(p *partition, removed ReplicaSet) {
 // Otherwise it returns false. While the leader's broker may be dead, completeReassignment removes no replicas. The replicas to remove
 // may be the only ones that can replace the leader.
 func (img *Image) completeReassignment(r *rules, p *partition) bool {
-	waiting := p.adding &^ p.removing &^ p.isr
-	if p.leader == noLeader || p.removing != 0 && r.leaderMayBeDead(p) || p.adding|p.removing == 0 || waiting != 0 || p.isr&^p.removing == 0 {
+	leaderInDoubt := p.leader == noLeader || p.removing != 0 && r.leaderMayBeDead(p)
+	reassigning := p.adding|p.removing != 0
+	addedInSync := p.adding&^p.removing&^p.isr == 0
+	inSyncReplicaStays := p.isr&^p.removing != 0
+	if leaderInDoubt || !reassigning || !addedInSync || !inSyncReplicaStays {
 		return false
 	}
 	if p.removing != 0 {

@@ -55,7 +55,9 @@ func (l OwnLog) Outdated(other wire.MetadataPosition) bool {
 	}
 	term, known := l.TermOf(other.Committed)
 	otherVoters := slices.ContainsFunc(other.Voters, func(v wire.QuorumMember) bool { return v.RaftID != l.RaftID })
-	return other.Committed > l.LastIndex || otherVoters && known && term != other.CommittedTerm
+	behind := other.Committed > l.LastIndex
+	diverged := otherVoters && known && term != other.CommittedTerm
+	return behind || diverged
 }
 
 // LogAnswer is what another broker has said since this broker stopped voting.
@@ -111,7 +113,9 @@ func (s *ShortLog) Next() Mend {
 	from, best := s.Self, s.Position()
 	for _, id := range slices.Sorted(maps.Keys(s.Answers)) {
 		a := s.Answers[id]
-		if order := CompareLogs(a.Position, best); order > 0 || order == 0 && s.Answers[from].Short && !a.Short {
+		order := CompareLogs(a.Position, best)
+		winsTie := order == 0 && s.Answers[from].Short && !a.Short
+		if order > 0 || winsTie {
 			from, best = id, a.Position
 		}
 	}

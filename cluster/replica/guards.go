@@ -149,7 +149,9 @@ func (g *Guards[T]) ask(b Batch, previous *guard[T], now time.Time) *guard[T] {
 // this partition, or its coordinator must have confirmed that the partition belongs to it. An error means that a marker
 // has ended the transaction, or that the group coordinator has not requested the confirmation.
 func (g *Guards[T]) CheckEnlisted(b Batch) error {
-	if held := g.byID[b.Producer]; g.producers.needsNoGuard(b) || held != nil && held.confirmed && held.epoch == b.Epoch {
+	held := g.byID[b.Producer]
+	confirmed := held != nil && held.confirmed && held.epoch == b.Epoch
+	if g.producers.needsNoGuard(b) || confirmed {
 		return nil
 	}
 	return wire.Errorf(wire.InvalidTxnState, "the transaction of producer %d in epoch %d is not open", b.Producer, b.Epoch)

@@ -65,8 +65,9 @@ func (l *Leader) mayPropose() bool {
 
 // qualifies reports whether a follower may join the ISR.
 func (l *Leader) qualifies(f *follower) bool {
-	return f.eligible && !f.tooSlow && f.linked && f.matched && f.confirmed && f.incarnation == f.registered &&
-		l.acknowledged(f) >= max(l.highWatermark, l.epochStart)
+	fit := f.eligible && !f.tooSlow && f.linked
+	follows := f.matched && f.confirmed && f.incarnation == f.registered
+	return fit && follows && l.acknowledged(f) >= max(l.highWatermark, l.epochStart)
 }
 
 // lags reports whether the lag timer of a follower in the ISR has run for longer than maxLag. For example, the timer

@@ -164,8 +164,8 @@ func (l *Leader) probe(f *follower, now time.Time, effects *Effects) {
 // KIP-101 and KIP-279, the leader compares the epochs of both logs.
 func (l *Leader) Positioned(m *wire.Position, log Epochs, now time.Time) (effects Effects) {
 	f := l.find(m.Sender)
-	if f == nil || m.LeaderEpoch != l.leadership.LeaderEpoch || m.LogStartOffset < 0 ||
-		m.LogEndOffset < m.LogStartOffset || m.FlushedOffset > m.LogEndOffset {
+	validOffsets := 0 <= m.LogStartOffset && m.LogStartOffset <= m.LogEndOffset && m.FlushedOffset <= m.LogEndOffset
+	if f == nil || m.LeaderEpoch != l.leadership.LeaderEpoch || !validOffsets {
 		return Effects{}
 	}
 	same := f.matched && f.incarnation == m.Incarnation && f.run == m.Run
@@ -238,7 +238,8 @@ func (l *Leader) compare(m *wire.Position, log Epochs) *wire.Truncate {
 // actor reported. Only messages from this run have an effect.
 func (l *Leader) Acknowledged(m *wire.Appended, now time.Time) (effects Effects) {
 	f := l.find(m.Sender)
-	if f == nil || m.LeaderEpoch != l.leadership.LeaderEpoch || m.LogEndOffset > l.end || m.FlushedOffset > m.LogEndOffset {
+	validOffsets := m.FlushedOffset <= m.LogEndOffset && m.LogEndOffset <= l.end
+	if f == nil || m.LeaderEpoch != l.leadership.LeaderEpoch || !validOffsets {
 		return Effects{}
 	}
 	if !f.matched || f.incarnation != m.Incarnation || f.run != m.Run {

@@ -57,12 +57,13 @@ func (p *Producers) CheckMarker(m Marker) error {
 			return err
 		}
 	}
+	openInSameEpoch := m.Epoch == known.epoch && known.currentTxnStart != wire.NoOffset
 	switch {
 	case m.Epoch < known.epoch:
 		return known.fence(m.Epoch)
 	// As in Kafka (KAFKA-20090), a marker with the largest epoch is accepted. Some coordinators have begun transactions with
 	// that epoch, and no higher epoch is left for the marker.
-	case m.Version >= wire.TransactionV2 && m.Epoch == known.epoch && known.currentTxnStart != wire.NoOffset && m.Epoch != math.MaxInt16:
+	case m.Version >= wire.TransactionV2 && openInSameEpoch && m.Epoch != math.MaxInt16:
 		return wire.Errorf(wire.InvalidProducerEpoch,
 			"producer %d has an open transaction in epoch %d, which only a marker with a higher epoch can end",
 			m.Producer, m.Epoch)
