@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed/inprocess"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -31,7 +33,7 @@ func startLoaded(t *testing.T, seed uint64) *loaded {
 	t.Logf("seed %d", seed)
 	l := &loaded{t: t, bed: inprocess.Start(t, 3), begun: time.Now(), rng: rand.New(rand.NewPCG(seed, 0))}
 	l.cfg = LoadConfig{
-		Addresses: l.bed.Kafka(), Topic: topic, Partitions: 3, Libraries: []Library{Kafka{}, Native{}}, Rate: 150, Size: 100, Tail: true,
+		Addresses: l.bed.Addrs(), Topic: topic, Partitions: 3, Libraries: []Library{Kafka{}, Native{}}, Rate: 150, Size: 100, Tail: true,
 	}
 	if err := CreateTopic(t.Context(), l.cfg.Addresses, topic, l.cfg.Partitions, 3, ""); err != nil {
 		t.Fatal(err)
@@ -48,6 +50,13 @@ func startLoaded(t *testing.T, seed uint64) *loaded {
 }
 
 func historyOf(t *testing.T) string { return filepath.Join(work, t.Name()+".jsonl") }
+
+func (l *loaded) startAll() {
+	l.t.Helper()
+	for _, b := range l.bed.Brokers() {
+		b.Start()
+	}
+}
 
 // goesOn waits until every writer has got an acknowledgement after the given time. This time is measured from the start of the load.
 func (l *loaded) goesOn(since time.Duration) {
@@ -96,8 +105,8 @@ func TestAcknowledgedRecordsSurvivePowerCutOfAllBrokers(t *testing.T) {
 	l := startLoaded(t, rand.Uint64())
 	l.goesOn(0)
 	for range 3 {
-		l.bed.CutPower(l.rng)
-		l.bed.StartAll()
+		l.bed.CutPower(l.rng, l.bed.Brokers()...)
+		l.startAll()
 		l.goesOn(l.load.now())
 	}
 	l.check()
@@ -107,10 +116,12 @@ func TestClusterFormsAgainWhenAllBrokersRestartAtOtherAddresses(t *testing.T) {
 	t.Parallel()
 	l := startLoaded(t, 1)
 	l.goesOn(0)
-	l.bed.CutPower(l.rng)
-	l.bed.Move()
-	l.bed.StartAll()
-	l.cfg.Addresses = l.bed.Kafka()
+	l.bed.CutPower(l.rng, l.bed.Brokers()...)
+	for _, b := range l.bed.Brokers() {
+		b.Move()
+	}
+	l.startAll()
+	l.cfg.Addresses = l.bed.Addrs()
 	// The running clients know only the old addresses. So endOffsets waits for the cluster with a new client.
 	if _, err := endOffsets(t.Context(), &l.cfg); err != nil {
 		t.Fatal(err)
@@ -128,19 +139,12 @@ func TestPowerCutOfOneBrokerLosesNoAcknowledgedRecord(t *testing.T) {
 	t.Parallel()
 	l := startLoaded(t, rand.Uint64())
 	l.goesOn(0)
-	for i := range 3 {
-		broker := l.bed.Brokers[i]
-		broker.CutPower(l.rng)
+	for _, broker := range l.bed.Brokers() {
+		l.bed.CutPower(l.rng, broker)
 		l.goesOn(l.load.now())
 		broker.Start()
-		l.bed.Eventually("all brokers are registered and not fenced", func() bool {
-			view := broker.Node().Broker().View()
-			for _, b := range view.Brokers() {
-				if b.Fenced {
-					return false
-				}
-			}
-			return len(view.Brokers()) == 3
+		l.bed.AwaitMetadata(broker, "all brokers are registered and not fenced", func(m *kmsg.MetadataResponse) bool {
+			return len(m.Brokers) == 3
 		})
 	}
 	l.check()

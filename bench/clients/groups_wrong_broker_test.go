@@ -65,10 +65,10 @@ func TestOnlyCoordinatorAnswersGroupRequests(t *testing.T) {
 	t.Parallel()
 	bed := inprocess.Start(t, 3)
 	const topic, group = "orders", "billing"
-	must(t, franz{bed.Brokers[0].Kafka()}, request{Op: "create", Topic: topic, Partitions: 2})
+	must(t, franz{bed.Broker(1).Addr()}, request{Op: "create", Topic: topic, Partitions: 2})
 	var all []*rawClient
-	for _, b := range bed.Brokers {
-		a := &rawClient{t: t, client: connect(t, b.Kafka()), topic: topic, assignor: "range"}
+	for _, b := range bed.Brokers() {
+		a := &rawClient{t: t, client: connect(t, b.Addr()), topic: topic, assignor: "range"}
 		bed.Eventually("the broker knows the topic", func() bool {
 			q := kmsg.NewPtrMetadataRequest()
 			q.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(topic)}}
@@ -86,13 +86,13 @@ func TestOnlyCoordinatorAnswersGroupRequests(t *testing.T) {
 		return coordinator.ErrorCode == 0
 	})
 	for i, a := range all {
-		if bed.Brokers[i].ID() != coordinator.NodeID {
+		if int32(bed.Brokers()[i].ID()) != coordinator.NodeID {
 			continue
 		}
 		bed.Eventually("an offset is committed", func() bool { return a.commit(a.commitRequest(group, "", -1)) == "NONE" })
 	}
 	for i, a := range all {
-		id := bed.Brokers[i].ID()
+		id := int32(bed.Brokers()[i].ID())
 		bed.Eventually("every broker names the same coordinator", func() bool {
 			found := ask[*kmsg.FindCoordinatorResponse](a, find).Coordinators[0]
 			return found.ErrorCode == 0 && found.NodeID == coordinator.NodeID

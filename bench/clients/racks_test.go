@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/testbed"
 	"github.com/troupe-mq/troupe/bench/testbed/inprocess"
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/embedded"
 )
 
 // racks is a cluster of three brokers in two racks, with a topic of one partition. The leader is in rack a, and one follower is
@@ -23,7 +24,7 @@ type racks struct {
 	*inprocess.Bed
 	t        *testing.T
 	producer *kgo.Client
-	near     *inprocess.Broker // the follower in rack b
+	near     *embedded.Broker // the follower in rack b
 	produced int
 }
 
@@ -31,19 +32,18 @@ const racksTopic, racksRecordBytes = "orders", 1000
 
 func startRacks(t *testing.T) *racks {
 	t.Helper()
-	r := &racks{t: t, Bed: inprocess.StartTuned(t, 3, func(i int, cfg *node.Config) {
-		cfg.Static = map[string]string{
-			"broker.rack": []string{"a", "b", "a"}[i], "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector",
-		}
-	})}
-	r.near = r.Brokers[1]
+	in := func(rack string) map[string]string {
+		return map[string]string{"broker.rack": rack, "replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"}
+	}
+	r := &racks{t: t, Bed: inprocess.StartTuned(t, 3, map[int]map[string]string{1: in("a"), 2: in("b"), 3: in("a")})}
+	r.near = r.Broker(2)
 	r.producer = r.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	create := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = racksTopic, -1, -1
 	assigned := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-	for _, b := range r.Brokers {
-		assigned.Replicas = append(assigned.Replicas, b.ID())
+	for _, b := range r.Brokers() {
+		assigned.Replicas = append(assigned.Replicas, int32(b.ID()))
 	}
 	topic.ReplicaAssignment = append(topic.ReplicaAssignment, assigned)
 	create.Topics = append(create.Topics, topic)
@@ -51,18 +51,17 @@ func startRacks(t *testing.T) *racks {
 	if err != nil || created.Topics[0].ErrorCode != 0 {
 		t.Fatalf("creation of the topic = %+v, %v; want no error", created, err)
 	}
-	r.Eventually("all replicas are in sync", func() bool {
-		view := r.Brokers[0].Node().Broker().View()
-		described, _ := view.Topic(racksTopic)
-		p, ok := view.Partition(described.ID, 0)
-		return ok && len(p.ISR) == 3
+	r.AwaitMetadata(r.Broker(1), "all replicas are in sync", func(m *kmsg.MetadataResponse) bool {
+		return slices.ContainsFunc(m.Topics, func(described kmsg.MetadataResponseTopic) bool {
+			return *described.Topic == racksTopic && len(described.Partitions) == 1 && len(described.Partitions[0].ISR) == 3
+		})
 	})
 	return r
 }
 
 func (r *racks) client(opts ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.Kafka()...), kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.Addrs()...), kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -101,9 +100,9 @@ func (r *racks) consume(c *kgo.Client, from int) {
 }
 
 // served returns how many bytes a broker has sent to consumers from its follower replicas.
-func (r *racks) served(b *inprocess.Broker) float64 {
+func (r *racks) served(b *embedded.Broker) float64 {
 	r.t.Helper()
-	found, err := testbed.ReadMetrics(r.t.Context(), b.Admin(), "troupe_kafka_follower_fetched_bytes_total")
+	found, err := testbed.ReadMetrics(r.t.Context(), b.AdminAddr(), "troupe_kafka_follower_fetched_bytes_total")
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -118,7 +117,7 @@ func (r *racks) expectServed(earlierBytes float64, records int) {
 	if got, want := r.served(r.near)-earlierBytes, float64(records*racksRecordBytes); got < want || got > 2*want {
 		r.t.Errorf("bytes that the follower in rack b has sent = %v, want about %v", got, want)
 	}
-	for _, b := range []*inprocess.Broker{r.Brokers[0], r.Brokers[2]} {
+	for _, b := range []*embedded.Broker{r.Broker(1), r.Broker(3)} {
 		if got := r.served(b); got != 0 {
 			r.t.Errorf("bytes that broker %d has sent as a follower = %v, want 0", b.ID(), got)
 		}
@@ -156,7 +155,7 @@ func TestKcatReadsFromReplicaInItsRack(t *testing.T) {
 		served int
 	}{{"a", 0}, {"b", 100}, {"elsewhere", 0}} {
 		before := r.served(r.near)
-		out, err := exec.CommandContext(ctx, path, "-C", "-q", "-e", "-b", strings.Join(r.Kafka(), ","), "-t", racksTopic, "-p", "0", "-o", "beginning",
+		out, err := exec.CommandContext(ctx, path, "-C", "-q", "-e", "-b", r.Bootstrap(), "-t", racksTopic, "-p", "0", "-o", "beginning",
 			"-X", "client.rack="+c.rack, "-f", `%o\n`).Output()
 		if n := bytes.Count(out, []byte("\n")); err != nil || n != 100 {
 			t.Errorf("records read with rack %s = %d, %v; want 100", c.rack, n, err)

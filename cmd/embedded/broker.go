@@ -15,14 +15,13 @@ import (
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
-// Broker is a broker of a Cluster. After a restart, it has the same id, address and data.
+// Broker is a broker of a Cluster. After a restart, it has the same id and data, and the same address unless Move has changed it.
 type Broker struct {
 	cluster *Cluster
 	id      int
 	cfg     node.Config
 	log     *slog.Logger
-	clients *port // port for clients
-	peers   *port // port for other brokers
+	ports   atomic.Pointer[ports]
 	disk    disk
 	net     atomic.Pointer[network] // connections since the last start
 
@@ -54,26 +53,48 @@ func newBroker(ctx context.Context, c *Cluster, id int, cfg Config) (*Broker, er
 	if b.cfg, err = settingsOf(id, cfg); err != nil {
 		return nil, err
 	}
-	b.cfg.Data, b.disk = []string{"/data"}, &memory{crashfs.New()}
+	b.cfg.Data, b.disk = []string{"/data"}, &memory{fs: crashfs.New()}
 	if cfg.Dir != "" {
 		b.cfg.Data, b.disk = []string{directoryOf(id, cfg.Dir)}, &directory{}
 	}
-	if b.clients, err = reservePort(ctx); err != nil {
+	if err := b.assignPorts(ctx); err != nil {
 		return nil, err
 	}
-	if b.peers, err = reservePort(ctx); err != nil {
-		b.clients.release()
-		return nil, err
-	}
-	b.cfg.Listeners, b.cfg.Cluster = node.ListenAt(b.clients.address), b.peers.address
 	return b, nil
+}
+
+// assignPorts reserves new ports for the next start of the broker.
+func (b *Broker) assignPorts(ctx context.Context) error {
+	clients, err := reservePort(ctx)
+	if err != nil {
+		return err
+	}
+	peers, err := reservePort(ctx)
+	if err != nil {
+		clients.release()
+		return err
+	}
+	b.ports.Store(&ports{clients: clients, peers: peers, former: b.ports.Load()})
+	b.cfg.Listeners, b.cfg.Cluster = node.ListenAt(clients.address), peers.address
+	return nil
 }
 
 // ID returns the id of the broker, as clients see it.
 func (b *Broker) ID() int { return b.id }
 
 // Addr returns the address for clients, as host:port.
-func (b *Broker) Addr() string { return b.clients.address }
+func (b *Broker) Addr() string { return b.ports.Load().clients.address }
+
+// AdminAddr returns the address of the web console and the metrics, as host:port, or "" if the broker does not run.
+// It also returns "" unless the setting admin.listener turns them on, such as with the value "127.0.0.1:0".
+func (b *Broker) AdminAddr() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.node == nil || b.cfg.Admin == node.AdminOff {
+		return ""
+	}
+	return b.node.Ready().Admin
+}
 
 // String returns a name for messages, such as "broker 2".
 func (b *Broker) String() string { return "broker " + strconv.Itoa(b.id) }
@@ -105,12 +126,12 @@ func (b *Broker) launch(ctx context.Context) *phase {
 }
 
 func (b *Broker) run(ctx context.Context, traffic *network) (*node.Node, error) {
-	tcp, udp, err := b.peers.listen(ctx)
+	tcp, udp, err := b.ports.Load().peers.listen(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return node.Start(ctx, b.cfg, node.Options{
-		FS: b.disk.open(), BootID: "embedded", Logger: b.log, Version: "embedded",
+		FS: b.disk.open(), BootID: b.disk.bootID(), Logger: b.log, Version: "embedded",
 		Cluster: listener{tcp, traffic}, ClusterPackets: &packets{PacketConn: udp, network: traffic, closed: make(chan struct{})},
 		Dialer: dialer{traffic, b.cluster}, ClientConn: traffic.client,
 	})
@@ -128,22 +149,16 @@ func (b *Broker) joinList() []string {
 	}
 	list := make([]string, len(brokers))
 	for i, other := range brokers {
-		list[i] = other.peers.address
+		list[i] = other.ports.Load().peers.address
 	}
 	return list
 }
 
-// Start starts the broker again after Kill or Stop, and returns once clients can use it. If so many brokers are down that
-// the cluster may have no controller, Start returns at once, and the broker is ready after enough others have started.
+// Start starts the broker again after Kill, Stop or CutPower, and returns once clients can use it. If so many brokers are down
+// that the cluster may have no controller, Start returns at once, and the broker is ready after enough others have started.
 func (b *Broker) Start() {
 	b.cluster.t.Helper()
-	b.mu.Lock()
-	for b.stopping != nil { // another goroutine has called Stop
-		b.await(b.stopping)
-	}
-	if b.node != nil || b.starting != nil || b.cluster.life.Err() != nil {
-		b.mu.Unlock()
-		b.misused("Start", "it is running: call Kill or Stop first")
+	if !b.lockIfDown("Start") {
 		return
 	}
 	s := b.launch(b.cluster.life)
@@ -159,6 +174,21 @@ func (b *Broker) Start() {
 	if <-s.done; s.err != nil {
 		b.cluster.fail("%v", s.err)
 	}
+}
+
+// lockIfDown locks b.mu and returns true if the broker is down. Otherwise it reports a misuse of the given method.
+func (b *Broker) lockIfDown(method string) bool {
+	b.cluster.t.Helper()
+	b.mu.Lock()
+	for b.stopping != nil { // another goroutine has called Stop
+		b.await(b.stopping)
+	}
+	if b.node != nil || b.starting != nil || b.cluster.life.Err() != nil {
+		b.mu.Unlock()
+		b.misused(method, "it is running: call Kill or Stop first")
+		return false
+	}
+	return true
 }
 
 // Kill ends the broker like SIGKILL: its connections break, and its data stays as it is. Start restarts the broker.
@@ -243,6 +273,19 @@ func (b *Broker) stop() error {
 	b.stopping = nil
 	close(s.done)
 	return err
+}
+
+// Move gives a broker that is down a new address, like that of a container on another machine. The broker keeps its data.
+func (b *Broker) Move() {
+	b.cluster.t.Helper()
+	if !b.lockIfDown("Move") {
+		return
+	}
+	err := b.assignPorts(b.cluster.life)
+	b.mu.Unlock()
+	if err != nil {
+		b.cluster.fail("move %v: %v", b, err)
+	}
 }
 
 // Pause suspends the broker like SIGSTOP, until Resume: its connections stay open, but it sends and receives nothing. Other brokers soon

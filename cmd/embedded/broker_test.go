@@ -1,7 +1,10 @@
 package embedded
 
 import (
+	"math/rand/v2"
+	"os"
 	"runtime"
+	"strconv"
 	"testing"
 )
 
@@ -37,4 +40,25 @@ func TestStartWaitsUntilBrokerHasStopped(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPowerCutChangesBootIDAndLosesUnsyncedFiles(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 1)
+	b, rng := c.Broker(1), rand.New(rand.NewPCG(1, 0))
+	const cuts = 100 // a single power cut may lose nothing
+	for i := range cuts {
+		name, boot := "/unsynced-"+strconv.Itoa(i), b.disk.bootID()
+		if _, err := b.disk.open().OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.CutPower(rng, b)
+		if b.serving() != nil || b.disk.bootID() == boot {
+			t.Fatalf("%v after CutPower runs or has its old boot id, want it down with another boot id", b)
+		}
+		if _, err := b.disk.open().OpenFile(name, os.O_RDONLY, 0); err != nil {
+			return
+		}
+	}
+	t.Errorf("unsynced files that were lost in %d power cuts = 0, want at least 1", cuts)
 }

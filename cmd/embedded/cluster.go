@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,8 @@ type Config struct {
 	// Logger receives the log of the brokers. Default: a failed test shows the last lines of the log, and a cluster
 	// from New has no log.
 	Logger *slog.Logger
+	// BrokerSettings are settings of single brokers, such as broker.rack, by broker id. They override Settings.
+	BrokerSettings map[int]map[string]string
 }
 
 // maxBrokers limits the brokers of a cluster. More would only slow a test down.
@@ -81,6 +84,11 @@ func newCluster(ctx context.Context, cfg Config, t TB) (*Cluster, error) {
 	}
 	if cfg.Brokers < 0 || cfg.Brokers > maxBrokers {
 		return nil, fmt.Errorf("a cluster cannot have %d brokers: choose 1 to %d", cfg.Brokers, maxBrokers)
+	}
+	for _, id := range slices.Sorted(maps.Keys(cfg.BrokerSettings)) {
+		if id < 1 || id > cfg.Brokers {
+			return nil, fmt.Errorf("there are settings for broker %d, but the brokers have the ids 1 to %d", id, cfg.Brokers)
+		}
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -191,7 +199,7 @@ func (c *Cluster) hasMajority() bool {
 // settingsOf returns the configuration of a broker, or an error that names the wrong settings.
 func settingsOf(id int, cfg Config) (node.Config, error) {
 	var settings []node.Setting
-	for _, layer := range []map[string]string{defaults, cfg.Settings} { // the last setting of a key counts
+	for _, layer := range []map[string]string{defaults, cfg.Settings, cfg.BrokerSettings[id]} { // the last setting of a key counts
 		for _, key := range slices.Sorted(maps.Keys(layer)) {
 			settings = append(settings, node.Setting{Key: key, Value: layer[key], Origin: "setting " + key})
 		}
@@ -355,6 +363,33 @@ func (c *Cluster) partition(topic string, partition int32) (newest wire.Partitio
 	return newest, partitions
 }
 
+// CutPower ends the given brokers at the same time, like a power cut of their machines. It has the effect of Kill, and each
+// broker also loses a random part of the data that it has not synced. rng chooses this part. Start restarts a broker.
+// CutPower works only with data in memory, not with Config.Dir.
+func (c *Cluster) CutPower(rng *rand.Rand, brokers ...*Broker) {
+	c.t.Helper()
+	if len(brokers) == 0 {
+		c.fail("cannot call CutPower without brokers: pass one, or all from Brokers")
+	}
+	for _, b := range brokers {
+		disk, inMemory := b.disk.(*memory)
+		if !inMemory || c.life.Err() != nil {
+			b.misused("CutPower", "its data is in a directory: call Kill, or leave Config.Dir empty")
+			return
+		}
+		b.mu.Lock()
+		b.settle(true)
+		b.net.Load().kill()
+		disk.cutPower(rng)
+		b.mu.Unlock()
+	}
+	var ending sync.WaitGroup // ending takes time, so all brokers have lost their power before
+	for _, b := range brokers {
+		ending.Go(func() { b.kill() })
+	}
+	ending.Wait()
+}
+
 // Close stops all brokers. Clusters from Start and StartWith close automatically at the end of the test.
 func (c *Cluster) Close() error {
 	var err error
@@ -388,8 +423,7 @@ func (c *Cluster) close(stop func()) {
 		for _, b := range c.brokers {
 			ending.Go(func() {
 				b.kill()
-				b.clients.release()
-				b.peers.release()
+				b.ports.Load().release()
 			})
 		}
 		ending.Wait()
@@ -399,5 +433,7 @@ func (c *Cluster) close(stop func()) {
 
 // isCutOff reports whether CutOff has disconnected the broker at an address from all other brokers.
 func (c *Cluster) isCutOff(address string) bool {
-	return slices.ContainsFunc(c.brokers, func(b *Broker) bool { return b.peers.address == address && b.net.Load().isCut() })
+	return slices.ContainsFunc(c.brokers, func(b *Broker) bool {
+		return b.ports.Load().peers.address == address && b.net.Load().isCut()
+	})
 }

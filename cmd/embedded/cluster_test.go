@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cmd/embedded"
 	"github.com/troupe-mq/troupe/wire/certs"
@@ -144,6 +147,80 @@ func TestRecordsSurviveKillOfAllBrokers(t *testing.T) {
 	}
 }
 
+func TestAcknowledgedRecordsSurvivePowerCutOfAllBrokers(t *testing.T) {
+	t.Parallel()
+	c := embedded.Start(t, 3)
+	produce(t, c, "before")
+	c.CutPower(rand.New(rand.NewPCG(1, 0)), c.Brokers()...)
+	for _, b := range c.Brokers() {
+		b.Start()
+	}
+	produce(t, c, "after")
+	expect(t, c, "before", "after")
+}
+
+func TestMovedBrokerRejoinsAtNewAddress(t *testing.T) {
+	t.Parallel()
+	c := embedded.Start(t, 3)
+	produce(t, c, "before")
+	moved := c.Broker(2)
+	old := moved.Addr()
+	moved.Kill()
+	moved.Move()
+	moved.Start()
+	if moved.Addr() == old {
+		t.Fatalf("address after Move = %s, want another one", old)
+	}
+	c.Broker(3).Kill() // the cluster now needs the moved broker
+	produce(t, c, "after")
+	expect(t, c, "before", "after")
+}
+
+func TestSettingsOfOneBrokerOverrideThoseOfAll(t *testing.T) {
+	t.Parallel()
+	c := embedded.StartWith(t, embedded.Config{
+		Brokers: 2, Settings: map[string]string{"broker.rack": "a"},
+		BrokerSettings: map[int]map[string]string{2: {"broker.rack": "b"}},
+	})
+	k, err := kgo.NewClient(kgo.SeedBrokers(c.Broker(2).Addr())) // broker 2 has joined last, so it knows both brokers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer k.Close()
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), k.SeedBrokers()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	var racks []string
+	for _, b := range metadata.Brokers {
+		racks = append(racks, fmt.Sprint(b.NodeID, ":", *b.Rack))
+	}
+	slices.Sort(racks)
+	if want := []string{"1:a", "2:b"}; !slices.Equal(racks, want) {
+		t.Errorf("racks = %q, want %q", racks, want)
+	}
+}
+
+func TestAdminAddrIsEmptyUnlessAdminServerRuns(t *testing.T) {
+	t.Parallel()
+	if got := embedded.Start(t, 1).Broker(1).AdminAddr(); got != "" {
+		t.Errorf("address without the setting = %q, want none", got)
+	}
+	b := embedded.StartWith(t, embedded.Config{Settings: map[string]string{"admin.listener": "127.0.0.1:0"}}).Broker(1)
+	answer, err := http.Get("http://" + b.AdminAddr() + "/healthz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		t.Errorf("status of /healthz = %d, want 200", answer.StatusCode)
+	}
+	b.Kill()
+	if got := b.AdminAddr(); got != "" {
+		t.Errorf("address after Kill = %q, want none", got)
+	}
+}
+
 func TestKillEndsStartingBroker(t *testing.T) {
 	t.Parallel()
 	c := embedded.Start(t, 3)
@@ -250,6 +327,7 @@ func TestMisuseEndsTestWithReason(t *testing.T) {
 	with := func(cfg embedded.Config) func(embedded.TB) {
 		return func(t embedded.TB) { embedded.StartWith(t, cfg) }
 	}
+	dir, rng := t.TempDir(), rand.New(rand.NewPCG(1, 0))
 	for want, test := range map[string]func(t embedded.TB){
 		"a cluster cannot have 0 brokers: choose 1 to 9":                               func(t embedded.TB) { embedded.Start(t, 0) },
 		"a cluster cannot have 10 brokers: choose 1 to 9":                              func(t embedded.TB) { embedded.Start(t, 10) },
@@ -271,6 +349,14 @@ func TestMisuseEndsTestWithReason(t *testing.T) {
 		"setting listeners cannot be changed: each broker listens at a free port":      with(embedded.Config{Settings: map[string]string{"listeners": "127.0.0.1:1"}}),
 		"setting log.dirs cannot be changed: set Config.Dir instead":                   with(embedded.Config{Settings: map[string]string{"data": "/a"}}), // data is an alias of log.dirs
 		"the cluster is closed":                                                        func(t embedded.TB) { c := start(t); c.Close(); c.Broker(1).Start() },
+
+		"cannot call Move for broker 1: it is running": func(t embedded.TB) { start(t).Broker(1).Move() },
+		"cannot call CutPower without brokers":         func(t embedded.TB) { start(t).CutPower(rng) },
+		"there are settings for broker 2, but":         with(embedded.Config{BrokerSettings: map[int]map[string]string{2: {}}}),
+		"cannot call CutPower for broker 1: its data is in a directory": func(t embedded.TB) {
+			c := embedded.StartWith(t, embedded.Config{Dir: dir})
+			c.CutPower(rng, c.Broker(1))
+		},
 	} {
 		shown := run(test)
 		if !strings.Contains(shown, want) {

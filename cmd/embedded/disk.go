@@ -3,6 +3,8 @@ package embedded
 import (
 	"io"
 	"io/fs"
+	"math/rand/v2"
+	"strconv"
 	"sync"
 	"time"
 
@@ -16,13 +18,34 @@ type disk interface {
 	open() storage.FS
 	// kill closes the files of a killed broker, and releases its locks. The broker can change no file afterwards.
 	kill()
+	// bootID returns an id that changes with each power cut, like the boot id of a kernel.
+	bootID() string
 }
 
+// firstBootID is the boot id before the first power cut.
+const firstBootID = "embedded"
+
 // memory is a disk that keeps its files in memory.
-type memory struct{ fs *crashfs.FS }
+type memory struct {
+	fs        *crashfs.FS
+	powerCuts int
+}
 
 func (m *memory) open() storage.FS { return m.fs }
 func (m *memory) kill()            { m.fs = m.fs.Kill() }
+
+func (m *memory) bootID() string {
+	if m.powerCuts == 0 {
+		return firstBootID
+	}
+	return firstBootID + "-" + strconv.Itoa(m.powerCuts)
+}
+
+// cutPower discards a random part of the data that is not synced. The broker can change no file afterwards.
+func (m *memory) cutPower(rng *rand.Rand) {
+	m.fs = m.fs.Crash(rng)
+	m.powerCuts++
+}
 
 // directory is a disk in a directory of the operating system.
 type directory struct{ run *openFiles }
@@ -31,6 +54,8 @@ func (d *directory) open() storage.FS {
 	d.run = &openFiles{open: make(map[*handle]struct{})}
 	return d.run
 }
+
+func (d *directory) bootID() string { return firstBootID }
 
 func (d *directory) kill() {
 	if d.run != nil {

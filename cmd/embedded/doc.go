@@ -27,6 +27,9 @@
 //	Pause    Resume            all connections stay open, but the broker does not answer
 //	CutOff   Reconnect         connections with other brokers break, and new ones fail; clients still reach the broker
 //
+// [Cluster.CutPower] kills several brokers at the same time, and they lose data that they have not synced. [Broker.Move] gives a
+// broker that is down a new address.
+//
 // Other brokers take over the partitions of a killed broker at once, and those of a paused broker after some seconds.
 //
 // # Data

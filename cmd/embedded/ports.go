@@ -17,6 +17,19 @@ const (
 	lastPort  = 32_000
 )
 
+// ports are the ports of a broker.
+type ports struct {
+	clients, peers *port
+	former         *ports // the ports before Broker.Move; they stay reserved, so that old clients reach no other cluster
+}
+
+func (p *ports) release() {
+	for ; p != nil; p = p.former {
+		p.clients.release()
+		p.peers.release()
+	}
+}
+
 // port is a port number of the loopback interface. Its UDP socket stays open while the broker is down, so that
 // reservePort in other processes does not take the number.
 type port struct {

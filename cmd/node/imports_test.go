@@ -127,7 +127,7 @@ var mayImport = map[string][]string{
 	"bench/testbed/kafkastreams": {"bench/testbed"},
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
-	"bench/testbed/inprocess":    {"bench/testbed", "cmd/node", "storage/crashfs"},
+	"bench/testbed/inprocess":    {"cmd/embedded"},
 
 	"bench/examples":              {},
 	"bench/examples/atleastonce":  {"wire/client"},
