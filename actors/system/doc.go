@@ -21,5 +21,8 @@
 //     end by Watch, or from an Ending.
 //   - The address of an actor names one incarnation of its broker. So a message for an earlier incarnation reaches no actor.
 //
+// Importing this package sets SHARD_COUNT of github.com/orcaman/concurrent-map (v1) to 1, for the whole program. That
+// makes the runtime start much faster.
+//
 // Start with system.go.
 package system

@@ -56,7 +56,8 @@ type Config struct {
 }
 
 // The runtime keeps its actors in a table of 1024 concurrent maps. By default, each concurrent map has 32 shards. Allocating
-// these 32768 shards would take most of the time of New.
+// these 32768 shards would take most of the time of New, and 3 MB. The runtime has no option for this table. The variable
+// cannot be restored after New either, because each access to a map reads it.
 func init() { cmap.SHARD_COUNT = 1 }
 
 // backgroundJobs is the largest number of background jobs at the same time, such as reading, closing or deleting a

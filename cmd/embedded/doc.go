@@ -46,4 +46,14 @@
 //
 // [New] returns an error instead of ending a test. Use it in programs, or in TestMain if all tests of a package share a cluster. The methods
 // of a cluster from New panic after misuse.
+//
+// # Global state
+//
+// Importing this package changes global variables of two other packages:
+//
+//   - SHARD_COUNT of github.com/orcaman/concurrent-map (v1, not v2) becomes 1, so that the actor runtime starts faster.
+//     If the program has such maps too, each has only one shard. The program must not fill them in the initialization of
+//     a package, and must not change SHARD_COUNT while brokers run.
+//   - [net/http.DefaultServeMux] gets /debug/pprof/ and /debug/vars, because the brokers import net/http/pprof and expvar.
+//     The brokers do not serve that mux. To keep these pages private, give the program's own HTTP server another mux.
 package embedded
