@@ -10,7 +10,11 @@
 //	broker.go                        Start and Stop of all parts
 //	broker_actor.go                  the broker actor: passes each new metadata image to the parts
 //	backend.go, backend_cluster.go   methods for the listeners; forwarder.go has those for native clients
+//	backend_security.go              methods for ACLs, quotas and the credentials of users
 //	broker_links.go                  methods for the links to other brokers
+//	health.go, health_racks.go       whether the cluster is healthy, and why not
+//	failures.go                      writes a file for each actor that panics
+//	loggers.go, metrics.go           the levels of the log, and the metrics of all parts
 //
 // The actors of a broker, by name. The controller actors of all brokers replicate the metadata log. In this list, "the
 // controller" is the controller actor that leads this log.

@@ -13,4 +13,7 @@
 //	states.go        requests to the share coordinators, which store what each share group has processed
 //	fold.go          builds groups from the records in the log
 //	forward.go       requests that brokers forward to each other
+//	config.go        the configuration of a group, from its settings and those of the broker
+//	recorded.go      records the calls of the rules, for a replay after a panic
+//	report.go        reports about groups; metrics.go has their metrics
 package group

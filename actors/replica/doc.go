@@ -13,16 +13,20 @@
 //	partitions.go, partition.go   the table of partitions, and the state of a partition that all goroutines may read
 //	admission.go                  admission control, before the mailbox of a replica
 //	reading.go, offsets.go        fetches and requests for offsets, which bypass the mailboxes
-//	replica.go                    the replica actor; its other methods are in the next five files
+//	replica.go                    the replica actor; messages.go has the messages of all actors
 //	leading.go, following.go      what a replica does as a leader, and as a follower
 //	streams.go, parked.go         how a leader sends batches to followers, and when it answers requests with acks=all
 //	transactions.go               how transactions begin and end in a partition
-//	topic.go                      supervises the replicas of one topic
-//	host.go                       starts, changes and stops replicas when the metadata changes
+//	shares.go, share_*.go         share groups that read a partition; dead_letters.go copies records that they cannot process
+//	isr_proposals.go, throttle.go what all leaders of a broker share: proposals to the controller, and the rate for new replicas
+//	recorded.go                   records the calls of the rules, for a replay after a panic
+//	mutants*.go                   deliberate bugs, which only special builds have
+//	topic.go, topic_refill.go     supervises the replicas of one topic, and reports damaged logs
+//	host.go, host_*.go            starts, changes and stops replicas when the metadata changes
 //	inquiries.go                  while this broker has no lease, asks the others whether it still leads
 //	browsing.go                   reads records that the console shows
-//	collector.go, reports.go      metrics, and reports for the console
-//	forwarder.go, forwarded.go    requests that this broker forwards to other leaders, and requests that other brokers forward to it
+//	collector.go, reports.go      metrics, and reports for the console; metrics.go and append_counts.go have the counters
+//	forwarder*.go, forwarded.go   requests that this broker forwards to other leaders, and requests that other brokers forward to it
 //
 // How a Produce is handled: Partitions.Produce finds the partition and admits the batch. The replica actor appends the
 // batch and sends it to the followers. With acks=all, it answers once the high watermark has passed the batch.

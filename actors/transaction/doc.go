@@ -16,4 +16,6 @@
 //	list.go          lists of transactional ids, for operators
 //	open.go          the open transactions of the cluster, including those that hang
 //	metrics.go       metrics of the coordinators and their transactional ids
+//	recorded.go      records the calls of the rules, for a replay after a panic
+//	mutants*.go      deliberate bugs, which only special builds have
 package transaction

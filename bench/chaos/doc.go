@@ -5,11 +5,14 @@
 //	plan.go         which faults come when, from a seed
 //	fault.go        the table of faults; fault_*.go: how they are injected
 //	aim.go          which broker a fault hits, and at which moment
+//	nemesis.go      injects the faults of a plan; disturb.go: the active faults of each broker
+//	control.go      requests to the admin port of a broker; segments.go: the files that faults damage
 //	target.go       the cluster that is hit: processes of this run, or another cluster (external.go, running.go)
 //	stage.go        a cluster under load, from its start until everything is read back
 //	observer.go     leaders, in-sync replicas and the controller, as the brokers report them
 //	load.go         writers and readers of several client libraries; client_*.go: one library each
 //	transfers.go    a program that consumes and produces in transactions, exactly once
+//	workload.go     what other clients do beside the load; workload_*.go: one workload each
 //	readback.go     final readings, and the comparison of replicas
 //	report.go       the result, as a table and as JSON; the package page writes it as an HTML page
 //	benchmark.go    the figures by which releases and systems are compared

@@ -8,12 +8,13 @@
 //	series.go     throughput and latency of each client in short intervals, and availability
 //	value.go      the value of a record, which contains the number of its writer and a checksum
 //	recorder.go   writes the history file; reader.go: what readers, members of groups and replicas add to it
-//	event.go      the lines of the file
+//	event.go      the lines of the file; parse.go: their parser
 //	check.go      reads a file line by line; check_*.go: the checks of each kind of topic, and of groups; replicas.go: the comparison of replicas
 //	partition.go  the records of a partition by their offsets, in little memory
 //	finding.go    the kinds of violations; witness.go: the events around a violation that explain it
 //	run.go        what the file says about the faults and the load, for a report
 //	verdict.go    valid, invalid, or unknown because too little happened
+//	report.go     the verdict and the witnesses, as text and as JSON
 //
 // The checks take linear time, and about 40 bytes of memory for each record. The checks read only the history file, so a later check of the file
 // gives the same result.

@@ -39,8 +39,11 @@
 //
 //	leader_followers.go  whether a follower's log matches the leader's, and what the follower has acknowledged
 //	leader_streams.go    which records the leader sends a follower next
-//	follower.go          the follower's side
+//	leader_purged.go     followers that have missed tombstones or markers, because compaction has removed them
+//	follower.go          the follower's side; follower_start.go, a follower that has lost its oldest records
 //	isr.go               which ISR the leader proposes
+//	min_isr.go           which batches the leader refuses while too few replicas are in sync
+//	copies.go            which log a broker uses if it has a partition in several directories
 //	inquiry.go           how long a leader answers clients after its broker has lost contact with the controller
 //	producers.go         idempotent producers
 //	transactions.go      open transactions, their markers, and the last stable offset

@@ -5,6 +5,7 @@
 //	faults.go     the list of faults; in a long run, in sections with a timeline each
 //	spread.go     for each kind of fault, how long clients waited for an acknowledgement, and when the cluster was healthy again
 //	format.go     numbers and times for people
+//	axis.go       the logarithmic axis for times
 //	page.html     the template; page.css has the look of the web console, page.js shows the values at the position of the pointer
 //
 // The package draws all charts itself, so page.js is optional. Times on the page count from the start of the run, as in the output of
