@@ -95,7 +95,8 @@ func checkBroker(b *Broker, remote bool) (findings []Finding) {
 		}
 		findings = append(findings, Finding{
 			Subject: name, Problem: "the broker advertises " + net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) + " to clients, but " + problem,
-			Mend: "advertised.listeners=PLAINTEXT://" + net.JoinHostPort(host, strconv.Itoa(int(b.Port))), Where: "configuration of " + name + ", then restart it",
+			Mend:  "advertised.listeners=PLAINTEXT://" + net.JoinHostPort(host, strconv.Itoa(int(b.Port))),
+			Where: "configuration of " + name + ", then restart it",
 		})
 	}
 	for _, trouble := range b.Troubles {
@@ -157,7 +158,9 @@ func checkTopic(t *Topic, online []string) (findings []Finding) {
 	switch {
 	case t.MinISR > t.Replicas:
 		findings = append(findings, Finding{
-			Subject: name, Problem: fmt.Sprintf("min.insync.replicas is %d, but there are only %d replicas, so producers with acks=all fail", t.MinISR, t.Replicas),
+			Subject: name,
+			Problem: fmt.Sprintf("min.insync.replicas is %d, but there are only %d replicas, so producers with acks=all fail",
+				t.MinISR, t.Replicas),
 			Mend: lower,
 		})
 	case t.MinISR == t.Replicas && t.Replicas > 1:
@@ -168,7 +171,9 @@ func checkTopic(t *Topic, online []string) (findings []Finding) {
 	case t.Replicas == 1 && len(online) > 1:
 		findings = append(findings, Finding{
 			Subject: name, Problem: "each record is on a single broker, and is lost with its disk",
-			Mend: fmt.Sprintf("troupe topic reassign %s --brokers %s --replication-factor %d", t.Name, strings.Join(online, ","), min(len(online), 3)), Advice: true,
+			Mend: fmt.Sprintf("troupe topic reassign %s --brokers %s --replication-factor %d",
+				t.Name, strings.Join(online, ","), min(len(online), 3)),
+			Advice: true,
 		})
 	}
 	return findings

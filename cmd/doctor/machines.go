@@ -69,7 +69,8 @@ func checkClocks(brokers []Broker) (findings []Finding) {
 		}
 		f := Finding{
 			Subject: fmt.Sprintf("broker %d", b.ID), Mend: setClock, Where: fmt.Sprintf("shell on the machine of broker %d", b.ID),
-			Problem: fmt.Sprintf("the clock is %v %s that of broker %d, so timestamps and retention can be wrong", difference.Round(100*time.Millisecond), direction, middle.ID),
+			Problem: fmt.Sprintf("the clock is %v %s that of broker %d, so timestamps and retention can be wrong",
+				difference.Round(100*time.Millisecond), direction, middle.ID),
 		}
 		if b.Reported.Clock == wire.ClockRight { // a time service runs, but uses another source of time, or corrects the clock slowly
 			f.Mend = "sudo systemctl restart systemd-timesyncd"

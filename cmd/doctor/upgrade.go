@@ -30,7 +30,9 @@ func CheckUpgrade(u *Upgrade) (findings []Finding) {
 	}
 	if u.Invalid != nil {
 		findings = append(findings, Finding{
-			Subject: u.Config, Problem: "the new version does not start with this configuration: " + u.Invalid.Error(), Mend: "${EDITOR:-vi} " + explain.ShellWord(u.Config),
+			Subject: u.Config,
+			Problem: "the new version does not start with this configuration: " + u.Invalid.Error(),
+			Mend:    "${EDITOR:-vi} " + explain.ShellWord(u.Config),
 		})
 	}
 	checked := *u.Cluster

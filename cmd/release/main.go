@@ -183,7 +183,8 @@ func (r *release) packages(ctx context.Context) error {
 		}
 		for _, format := range []string{"deb", "rpm"} {
 			pack := exec.CommandContext(ctx, "go", "run", nfpm, "package", "--config", "cmd/release/nfpm.yaml", "--packager", format, "--target", r.out)
-			err := run(pack, "ARCH="+arch, "VERSION="+r.number(), "PROGRAM="+r.program(platform), "SHARE="+r.share(), "PAGES="+filepath.Join(r.staging, "pages"))
+			err := run(pack, "ARCH="+arch, "VERSION="+r.number(),
+				"PROGRAM="+r.program(platform), "SHARE="+r.share(), "PAGES="+filepath.Join(r.staging, "pages"))
 			if err != nil {
 				return fmt.Errorf("%s package for %s: %w", format, platform, err)
 			}

@@ -33,7 +33,8 @@ Brokers apply ACLs only if they have an authorizer (authorizer.class.name).`,
 		var unknown *pflag.NotExistError
 		if errors.As(err, &unknown) {
 			if o, ok := wire.ParseOperation(unknown.GetSpecifiedName()); ok {
-				return usagef("there is no flag --%s; write operations without dashes, as in %s alice %s --topic orders", unknown.GetSpecifiedName(), cmd.CommandPath(), o.Word())
+				return usagef("there is no flag --%s; write operations without dashes, as in %s alice %s --topic orders",
+					unknown.GetSpecifiedName(), cmd.CommandPath(), o.Word())
 			}
 		}
 		return flagError(cmd, err)
@@ -286,7 +287,10 @@ func aclTexts(acls []client.ACL) []string {
 }
 
 // matchingACLs returns those ACLs of a user that have the given permission (allow or deny) and are accepted by matches.
-func matchingACLs(ctx context.Context, bootstrap string, principal wire.Principal, permission wire.Permission, matches func(client.ACL) bool) ([]client.ACL, error) {
+func matchingACLs(
+	ctx context.Context, bootstrap string, principal wire.Principal, permission wire.Permission,
+	matches func(client.ACL) bool,
+) ([]client.ACL, error) {
 	filter := client.EveryACL
 	filter.Principal, filter.Permission = &principal, permission
 	var found []client.ACL

@@ -160,7 +160,8 @@ func flagSettings(cmd *cobra.Command, set []string) ([]node.Setting, error) {
 	for _, assignment := range set {
 		key, value, found := strings.Cut(assignment, "=")
 		if !found || key == "" {
-			return nil, usagef("%s: write key=value, as in --set num.partitions=6", strings.TrimSpace("--set "+key)) // without the value, which can be a password
+			// The error leaves out the value, which can be a password.
+			return nil, usagef("%s: write key=value, as in --set num.partitions=6", strings.TrimSpace("--set "+key))
 		}
 		settings = append(settings, node.Setting{Key: key, Value: value, Origin: "--set"})
 	}

@@ -33,7 +33,8 @@ func askReady(ctx context.Context, cfg node.Config) error {
 	client := http.Client{Timeout: readyTimeout}
 	if cfg.AdminSecurity.TLS != nil {
 		url = strings.Replace(url, "http", "https", 1)
-		client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // the certificate names the machine, not its loopback address
+		// The certificate names the machine, not its loopback address.
+		client.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {

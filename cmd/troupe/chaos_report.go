@@ -26,7 +26,9 @@ type reportFlags struct {
 func (r *reportFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&r.file, "report", "", "write the result to this HTML `file`, with charts")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		r.given = append([]string{cmd.CommandPath()}, changedFlags(cmd.Flags(), "seed", "faults", "duration", "skip-rounds", "resume", "report", "json", "keep", "history")...)
+		changed := changedFlags(cmd.Flags(),
+			"seed", "faults", "duration", "skip-rounds", "resume", "report", "json", "keep", "history")
+		r.given = append([]string{cmd.CommandPath()}, changed...)
 		return r.check()
 	}
 }

@@ -61,7 +61,8 @@ last 200 events, also when brokers restart. For all rebalances of a group, see "
 				for i := range events {
 					e := &events[i]
 					shown = append(shown, eventJSON{
-						TimeMS: millis(e.Time), UntilMS: millis(e.Last), Kind: string(e.Kind), Broker: int32(e.Broker), Group: string(e.Group), Text: e.What, Reason: e.Why,
+						TimeMS: millis(e.Time), UntilMS: millis(e.Last), Kind: string(e.Kind),
+						Broker: int32(e.Broker), Group: string(e.Group), Text: e.What, Reason: e.Why,
 						Topic: e.Topic, Partition: e.Partition, NewLeaders: e.Elected, Offline: e.Offline, Unclean: e.Unclean,
 					})
 				}

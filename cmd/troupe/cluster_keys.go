@@ -100,7 +100,8 @@ gossip from each other, but their links work.`,
 				return explain(err, hintForKeys(err))
 			}
 			if !asJSON {
-				if _, err := fmt.Fprintln(cmd.OutOrStdout(), "the key is replaced; a new broker needs a copy of another broker's changed key file"); err != nil {
+				const done = "the key is replaced; a new broker needs a copy of another broker's changed key file"
+				if _, err := fmt.Fprintln(cmd.OutOrStdout(), done); err != nil {
 					return err
 				}
 			}

@@ -140,7 +140,8 @@ func recoverCluster(ctx context.Context, std streams, recovery *node.Recovery, y
 	case dryRun && asJSON:
 		return writeJSON(std.out, shown)
 	case dryRun:
-		_, err := fmt.Fprintln(std.out, "\nNothing was done. If several voters remain, run recover on the one whose last entry has the highest term. If terms are equal, choose the highest index.")
+		_, err := fmt.Fprintln(std.out, "\nNothing was done. If several voters remain, "+
+			"run recover on the one whose last entry has the highest term. If terms are equal, choose the highest index.")
 		return err
 	}
 	if err := recovery.Check(ctx); err != nil {

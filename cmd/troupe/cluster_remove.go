@@ -61,7 +61,8 @@ the broker.`,
 			if err := removeBroker(ctx, std, c, id); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "broker %d is removed; if its process does not stop by itself, stop it; its data are not needed any more\n", id)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(),
+				"broker %d is removed; if its process does not stop by itself, stop it; its data are not needed any more\n", id)
 			return err
 		})
 	}

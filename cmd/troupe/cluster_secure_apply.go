@@ -91,7 +91,8 @@ func (r *rollout) run(cmd *cobra.Command, std streams, bootstrap string, s *secu
 	case r.closing && s.ownUsers:
 		next = "The open ports are closed."
 	case r.closing:
-		next = fmt.Sprintf("The open ports are closed. From now on, add to each command of troupe:\n  --bootstrap %s --command-config %s", s.brokers[0].plan.Address, filepath.Join(s.dir, clientFile))
+		next = fmt.Sprintf("The open ports are closed. From now on, add to each command of troupe:\n"+
+			"  --bootstrap %s --command-config %s", s.brokers[0].plan.Address, filepath.Join(s.dir, clientFile))
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), next)
 	return err
@@ -209,6 +210,7 @@ func (r *rollout) check(s *securing, now *securedBroker) error {
 	if err := s.planFor(now); err != nil || now.plan.Done(r.closing) {
 		return err
 	}
-	return errors.New("the broker has restarted, but without its new settings: the command must append $BROKER_SETTINGS to the configuration file of the broker, " +
+	return errors.New("the broker has restarted, but without its new settings: " +
+		"the command must append $BROKER_SETTINGS to the configuration file of the broker, " +
 		"and the broker must have no --listen or --advertise on its command line")
 }

@@ -46,7 +46,10 @@ func (s *securing) findLosses(ctx context.Context, c *client.Client, clients []c
 			for _, need := range one.Needs {
 				var missing wire.OperationSet
 				for _, p := range wire.ByOperation([]wire.ResourceUse{need}) {
-					ok, err := allowed(client.AccessQuestion{Principal: one.Caller.Principal, Host: one.Caller.Host, Operation: p.Operation, Resource: need.Resource})
+					ok, err := allowed(client.AccessQuestion{
+						Principal: one.Caller.Principal, Host: one.Caller.Host,
+						Operation: p.Operation, Resource: need.Resource,
+					})
 					if err != nil {
 						return err
 					}
@@ -87,7 +90,8 @@ func (s *securing) printLosses(out io.Writer) error {
 	}
 	err := printClientsIf(out, stopped, `Step 3 stops these clients. Before that, each of them must use the new listener, as a user with these permissions:`)
 	if err == nil {
-		err = printClientsIf(out, limited, `Step 3 takes permissions from these clients. They keep their listener. Before step 3, give their users these permissions:`)
+		err = printClientsIf(out, limited,
+			`Step 3 takes permissions from these clients. They keep their listener. Before step 3, give their users these permissions:`)
 	}
 	if err != nil || len(commands) == 0 {
 		return err

@@ -86,7 +86,8 @@ func (s *securing) checkSuperUser(ctx context.Context, c *client.Client) error {
 	}
 	users, err := c.DescribeUsers(ctx, s.user)
 	if err == nil && len(users) == 0 {
-		return fmt.Errorf("step 3 switches permissions on, so one user must be allowed to do everything: name this user with --user, because there is no user %s; or set %s on all brokers",
+		return fmt.Errorf("step 3 switches permissions on, so one user must be allowed to do everything: "+
+			"name this user with --user, because there is no user %s; or set %s on all brokers",
 			s.user, node.KeySuperUsers)
 	}
 	return explain(err, "")
@@ -101,7 +102,9 @@ func (s *securing) authority() (*certs.Authority, error) {
 	}
 	for i := range s.brokers {
 		if b := &s.brokers[i]; b.config[node.KeyClusterTLSCert] != "" {
-			return nil, fmt.Errorf("broker %d has a certificate for other brokers already, and the new certificates need the same authority: give the --dir of the former run, or copy the certificate of this authority to %s, and its private key to %s",
+			return nil, fmt.Errorf("broker %d has a certificate for other brokers already, "+
+				"and the new certificates need the same authority: give the --dir of the former run, "+
+				"or copy the certificate of this authority to %s, and its private key to %s",
 				b.ID, certificate, private)
 		}
 	}

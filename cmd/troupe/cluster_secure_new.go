@@ -58,7 +58,10 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string, dryRun bool) e
 	out := cmd.OutOrStdout()
 	if dryRun {
 		for i := range s.brokers {
-			if _, err := fmt.Fprintf(out, "%s would be created, with a certificate for %s\n", s.directory(&s.brokers[i]), strings.Join(s.brokers[i].hosts, " ")); err != nil {
+			b := &s.brokers[i]
+			_, err := fmt.Fprintf(out, "%s would be created, with a certificate for %s\n",
+				s.directory(b), strings.Join(b.hosts, " "))
+			if err != nil {
 				return err
 			}
 		}
@@ -135,7 +138,8 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	}
 	present := &s.brokers[0]
 	if at, _, err := net.SplitHostPort(present.ClusterAddress); err == nil && wire.IsLoopback(at) && !wire.IsLoopback(host) {
-		return fmt.Errorf("other machines cannot reach the cluster port of broker %d, %s: restart the broker with another address in %s first", present.ID, present.ClusterAddress, node.KeyCluster)
+		return fmt.Errorf("other machines cannot reach the cluster port of broker %d, %s: "+
+			"restart the broker with another address in %s first", present.ID, present.ClusterAddress, node.KeyCluster)
 	}
 	if present.config[node.KeyClusterTLSCert] == "" && !exists(filepath.Join(s.dir, authorityFile)) {
 		return errors.New("the brokers have no certificates for each other: run the command without --add-broker first")
@@ -219,7 +223,8 @@ func printOwnFiles(out io.Writer, files []node.Setting, secrets []string, host s
 	if len(needs) == 0 {
 		return nil
 	}
-	_, err := fmt.Fprintf(out, "\nBefore the start, the new broker also needs these files and settings. Its certificates must be for %s:\n  %s\n", host, printableLines(needs))
+	_, err := fmt.Fprintf(out, "\nBefore the start, the new broker also needs these files and settings. "+
+		"Its certificates must be for %s:\n  %s\n", host, printableLines(needs))
 	return err
 }
 

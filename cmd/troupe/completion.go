@@ -105,7 +105,9 @@ func completeNames(bootstrap *string, arguments int, list func(context.Context, 
 
 // completions returns the names from list that begin with the typed text. It leaves out names with line breaks or
 // control characters, because a shell could not use them as one word. Without a connection to the cluster it returns no names.
-func completions(cmd *cobra.Command, bootstrap, typed string, list func(context.Context, *client.Client) ([]string, error)) ([]cobra.Completion, cobra.ShellCompDirective) {
+func completions(
+	cmd *cobra.Command, bootstrap, typed string, list func(context.Context, *client.Client) ([]string, error),
+) ([]cobra.Completion, cobra.ShellCompDirective) {
 	var found []cobra.Completion
 	ctx, cancel := context.WithTimeout(withNotes(withLogin(cmd, nil), io.Discard), completionTimeout)
 	defer cancel()

@@ -131,7 +131,8 @@ func newCheckedClient(ctx context.Context, cfg client.Config) (*client.Client, e
 	case strings.Contains(err.Error(), "HTTP"):
 		return nil, fmt.Errorf("%s speaks HTTP: that is the admin port of a broker, or another server; the default port for clients is %s", where, defaultPort)
 	}
-	return nil, fmt.Errorf("the server at %s is not a Troupe broker, or it has a much older version; give the address of a broker with --bootstrap host:port", where)
+	return nil, fmt.Errorf("the server at %s is not a Troupe broker, or it has a much older version; "+
+		"give the address of a broker with --bootstrap host:port", where)
 }
 
 // tryTimeout limits one test request of newCheckedClient.

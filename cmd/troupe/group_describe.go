@@ -252,7 +252,8 @@ func noteDeleted(out io.Writer, group *groupJSON) {
 		records += group.Partitions[i].DeletedUnread
 	}
 	if records > 0 {
-		_, _ = fmt.Fprintf(out, "group %s: the lag counts %s deleted before the group read them\n", printable(group.Group), plural(records, "record")) // ignore errors of the terminal
+		_, _ = fmt.Fprintf(out, "group %s: the lag counts %s deleted before the group read them\n",
+			printable(group.Group), plural(records, "record")) // ignore errors of the terminal
 	}
 }
 
@@ -321,7 +322,8 @@ func printGroupStates(ctx context.Context, cmd *cobra.Command, c *client.Client,
 			}
 		}
 		rows = append(rows, []string{
-			g.Group, fmt.Sprintf("%s (%d)", where, g.Coordinator), orDash(g.Assignor), g.State, g.Protocol, strconv.Itoa(int(g.Epoch)), strconv.Itoa(len(g.Members)),
+			g.Group, fmt.Sprintf("%s (%d)", where, g.Coordinator), orDash(g.Assignor), g.State, g.Protocol,
+			strconv.Itoa(int(g.Epoch)), strconv.Itoa(len(g.Members)),
 		})
 	}
 	return writeTable(cmd.OutOrStdout(), []string{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "PROTOCOL", "EPOCH", "#MEMBERS"}, rows)

@@ -132,7 +132,8 @@ func (f *resetFlags) plan(cmd *cobra.Command, std streams) (*resetPlan, error) {
 	case "--to-datetime":
 		at, err := parseTimestamp(f.toDatetime, std.now().UTC())
 		if err != nil {
-			return nil, usagef("--to-datetime %s: write 2026-01-31T09:00:00Z, 2026-01-31, @ and milliseconds since 1970, or a duration before now such as -90m", f.toDatetime)
+			return nil, usagef("--to-datetime %s: write 2026-01-31T09:00:00Z, 2026-01-31, @ and milliseconds since 1970, "+
+				"or a duration before now such as -90m", f.toDatetime)
 		}
 		plan.timestamp = at.timestamp
 	case "--by-duration":

@@ -165,7 +165,8 @@ func (p *resetPlan) choose(name client.PartitionName, log logOffsets, committed,
 		offset = p.offset
 	case "--shift-by":
 		if committed == unknownOffset {
-			return 0, "", fmt.Errorf("%v cannot be shifted: the group has no %s for this partition; use another target, such as --to-earliest", partitionRef{name.Topic, name.Partition}, p.of.offset)
+			return 0, "", fmt.Errorf("%v cannot be shifted: the group has no %s for this partition; "+
+				"use another target, such as --to-earliest", partitionRef{name.Topic, name.Partition}, p.of.offset)
 		}
 		offset = shifted(committed, p.shift)
 	case "--from-file":

@@ -36,7 +36,8 @@ type lineTooLongError struct {
 }
 
 func (e *lineTooLongError) Error() string {
-	return fmt.Sprintf("line %d has more than the %d bytes of max.message.bytes; allow more with: troupe topic alter TOPIC --config max.message.bytes=N", e.line, e.maximum)
+	return fmt.Sprintf("line %d has more than the %d bytes of max.message.bytes; "+
+		"allow more with: troupe topic alter TOPIC --config max.message.bytes=N", e.line, e.maximum)
 }
 
 // errUTF16 is the error for text in UTF-16. In this encoding an LF has two bytes, but lineReader splits at a single byte. So it

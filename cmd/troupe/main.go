@@ -194,7 +194,11 @@ It is one program: the broker, and the tools to use it from a shell.`,
 	root.SetHelpCommandGroupID(groupInspect)
 	version := newVersion()
 	root.AddCommand(
-		newBroker(os.Environ()), newCluster(std), newTopic(std), newProduce(std), newConsume(std), newGroup(std), newShareGroup(std), newTransaction(std), newClient(), newUser(std), newACL(std), newQuota(), newTop(std), newExplain(), newDoctor(std), newActors(), newLog(), newChaos(std), newCompletion(), newManual(), version,
+		newBroker(os.Environ()), newCluster(std), newTopic(std), newProduce(std), newConsume(std),
+		newGroup(std), newShareGroup(std), newTransaction(std), newClient(),
+		newUser(std), newACL(std), newQuota(),
+		newTop(std), newExplain(), newDoctor(std), newActors(), newLog(), newChaos(std),
+		newCompletion(), newManual(), version,
 	)
 	var showVersion bool
 	root.Flags().BoolVar(&showVersion, "version", false, "the same as troupe version")

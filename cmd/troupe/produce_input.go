@@ -74,7 +74,8 @@ func (f *fileInput) next() (key, value []byte, err error) {
 	case err != nil:
 		return nil, nil, fmt.Errorf("read %s: %w", path, err)
 	case len(value) > f.maximum:
-		return nil, nil, fmt.Errorf("%s has more than the %d bytes of max.message.bytes; allow more with: troupe topic alter TOPIC --config max.message.bytes=N", path, f.maximum)
+		return nil, nil, fmt.Errorf("%s has more than the %d bytes of max.message.bytes; "+
+			"allow more with: troupe topic alter TOPIC --config max.message.bytes=N", path, f.maximum)
 	}
 	return nil, value, nil
 }

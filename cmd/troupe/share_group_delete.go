@@ -42,7 +42,8 @@ At a terminal, delete asks for confirmation unless --yes is given. In a script i
 				return "", err
 			}
 			if flags.offsets {
-				return "deleted the progress of " + printable(name) + " in " + plural(int64(len(flags.topics)), "topic"), c.DeleteShareOffsets(ctx, name, flags.topics...)
+				done := "deleted the progress of " + printable(name) + " in " + plural(int64(len(flags.topics)), "topic")
+				return done, c.DeleteShareOffsets(ctx, name, flags.topics...)
 			}
 			return "deleted " + printable(name), c.DeleteGroup(ctx, name)
 		})

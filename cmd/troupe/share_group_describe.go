@@ -195,7 +195,8 @@ func (v groupViews) printShares(cmd *cobra.Command, groups []shareGroupJSON) err
 func (g *shareGroupJSON) noteErrors(cmd *cobra.Command) {
 	for i := range g.partitions {
 		if p := &g.partitions[i]; p.Err != nil {
-			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "share group %s: %v: %s\n", printable(g.Group), partitionRef{p.Topic, p.Partition}, printable(p.Err.Error())) // ignore errors of the terminal
+			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "share group %s: %v: %s\n", // ignore errors of the terminal
+				printable(g.Group), partitionRef{p.Topic, p.Partition}, printable(p.Err.Error()))
 		}
 	}
 }

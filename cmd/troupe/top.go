@@ -199,7 +199,10 @@ func topLines(r *client.Report, width, height int) []string {
 	brokers := table{header: []string{"BROKER", "STATE", "DISK", "IN/S", "OUT/S", "P99", "CONNECTIONS"}}
 	for i := range r.Cluster.Brokers {
 		b := newTopBrokerJSON(r, &r.Cluster.Brokers[i])
-		row := []string{strconv.Itoa(int(b.ID)), b.State, fullest(b.Disks), rateText(b.RecordsIn), rateText(b.RecordsOut), shortTime(time.Duration(b.P99Millis * 1e6)), strconv.Itoa(b.Connections)}
+		row := []string{
+			strconv.Itoa(int(b.ID)), b.State, fullest(b.Disks), rateText(b.RecordsIn), rateText(b.RecordsOut),
+			shortTime(time.Duration(b.P99Millis * 1e6)), strconv.Itoa(b.Connections),
+		}
 		if b.Missing != "" {
 			row = []string{row[0], row[1], "-", "-", "-", "-", "-"}
 		}

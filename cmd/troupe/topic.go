@@ -176,7 +176,10 @@ func newTopicList(bootstrap *string) *cobra.Command {
 			}
 			var rows [][]string
 			for _, topic := range topics {
-				rows = append(rows, []string{topic.Name, strconv.Itoa(len(topic.Partitions)), replicas(topic), strconv.FormatInt(topic.Records, 10), topic.State})
+				rows = append(rows, []string{
+					topic.Name, strconv.Itoa(len(topic.Partitions)), replicas(topic),
+					strconv.FormatInt(topic.Records, 10), topic.State,
+				})
 			}
 			return writeTable(cmd.OutOrStdout(), []string{"NAME", "PARTITIONS", "REPLICAS", "RECORDS", "STATE"}, rows)
 		})

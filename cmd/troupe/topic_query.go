@@ -155,7 +155,8 @@ func fetchOffsetRanges(ctx context.Context, c *client.Client, partitions []ledPa
 	defer cancel()
 	at := make([]client.GroupOffset, len(partitions))
 	for i, p := range partitions {
-		at[i] = client.GroupOffset{Topic: p.topic, Partition: p.Partition, Offset: math.MaxInt64} // no record has this offset, so the broker looks up no append time
+		// No record has this offset, so the broker looks up no append time.
+		at[i] = client.GroupOffset{Topic: p.topic, Partition: p.Partition, Offset: math.MaxInt64}
 	}
 	times, err := c.AppendTimes(short, at...)
 	switch {

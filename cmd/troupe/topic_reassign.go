@@ -249,7 +249,8 @@ func reassign(ctx context.Context, std streams, c *client.Client, moves []client
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%s; the moving partitions continue to move; run the command again for the others, or with --cancel to keep the old replicas", state.get())
+			return fmt.Errorf("%s; the moving partitions continue to move; "+
+				"run the command again for the others, or with --cancel to keep the old replicas", state.get())
 		}
 		if err := open.removeDone(ctx, c); err != nil {
 			return err

@@ -219,10 +219,13 @@ func noteWaits(out io.Writer, group *groupJSON) {
 		if t.AgeSeconds < 0 {
 			since = "" // unknown
 		}
-		_, _ = fmt.Fprintf(out, "group %s waits for the end of transactions in %s; the oldest is the %s transaction of %s in %s/%d%s: see \"troupe transaction list\"\n",
-			printable(group.Group), plural(int64(waiting), "partition"), state, printable(of), printable(longest.Topic), longest.Partition, since) // ignore errors of the terminal
+		_, _ = fmt.Fprintf(out, "group %s waits for the end of transactions in %s; "+
+			"the oldest is the %s transaction of %s in %s/%d%s: see \"troupe transaction list\"\n",
+			printable(group.Group), plural(int64(waiting), "partition"), state,
+			printable(of), printable(longest.Topic), longest.Partition, since) // ignore errors of the terminal
 	}
 	if pending > 0 {
-		_, _ = fmt.Fprintf(out, "group %s: offsets of %s are pending until a transaction ends\n", printable(group.Group), plural(int64(pending), "partition")) // ignore errors of the terminal
+		_, _ = fmt.Fprintf(out, "group %s: offsets of %s are pending until a transaction ends\n",
+			printable(group.Group), plural(int64(pending), "partition")) // ignore errors of the terminal
 	}
 }

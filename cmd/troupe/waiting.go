@@ -62,6 +62,7 @@ func controllerProblem(cluster clusterJSON) string {
 	if cluster.ControllerID != int32(wire.NoBroker) {
 		return ""
 	}
-	return fmt.Sprintf("no controller can be reached; most of the voters (brokers %s) must run; if most of them are lost, see \"troupe cluster recover --help\"",
+	return fmt.Sprintf("no controller can be reached; most of the voters (brokers %s) must run; "+
+		"if most of them are lost, see \"troupe cluster recover --help\"",
 		listIDs(cluster.Voters))
 }
