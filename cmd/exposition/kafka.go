@@ -16,9 +16,12 @@ func (p *page) kafka(d *data) {
 	c := d.counts()
 	p.one("kafka_server_replicamanager_leadercount", "Partitions that this broker leads.", float64(c.leads))
 	p.one("kafka_server_replicamanager_partitioncount", "Replicas on this broker.", float64(d.Replicas))
-	p.one("kafka_server_replicamanager_underreplicatedpartitions", "Partitions that this broker leads, and of which a replica is out of sync.", float64(c.lacking))
-	p.one("kafka_server_replicamanager_underminisrpartitioncount", "Partitions that this broker leads, with fewer replicas in sync than min.insync.replicas.", float64(c.underMinISR))
-	p.one("kafka_server_replicamanager_atminisrpartitioncount", "Partitions that this broker leads, with exactly min.insync.replicas replicas in sync.", float64(c.atMinISR))
+	p.one("kafka_server_replicamanager_underreplicatedpartitions",
+		"Partitions that this broker leads, and of which a replica is out of sync.", float64(c.lacking))
+	p.one("kafka_server_replicamanager_underminisrpartitioncount",
+		"Partitions that this broker leads, with fewer replicas in sync than min.insync.replicas.", float64(c.underMinISR))
+	p.one("kafka_server_replicamanager_atminisrpartitioncount",
+		"Partitions that this broker leads, with exactly min.insync.replicas replicas in sync.", float64(c.atMinISR))
 	p.one("kafka_controller_kafkacontroller_activecontrollercount", "1 if this broker is the controller.", truth(d.Controller))
 	if d.Controller {
 		p.one("kafka_controller_kafkacontroller_offlinepartitionscount", "Partitions of the cluster that clients cannot use.", float64(d.Offline))
@@ -26,15 +29,20 @@ func (p *page) kafka(d *data) {
 		p.one("kafka_controller_kafkacontroller_globaltopiccount", "Topics of the cluster.", float64(len(d.Cluster)))
 		p.one("kafka_controller_kafkacontroller_activebrokercount", "Brokers that serve clients.", float64(d.working()))
 		const unclean = "kafka_controller_controllerstats_uncleanleaderelections_total"
-		p.head(unclean, counter, "Unclean elections in the cluster, which can lose committed records. The counter begins at the start of the controller's process.")
+		p.head(unclean, counter,
+			"Unclean elections in the cluster, which can lose committed records. The counter begins at the start of the controller's process.")
 		p.series(unclean, "", float64(d.UncleanElections))
 		p.one("kafka_controller_kafkacontroller_fencedbrokercount", "Registered brokers that do not serve clients.", float64(len(d.Brokers)-d.working()))
 	}
 	p.partitions(d, "kafka_cluster_partition_replicascount", "Number of replicas.", func(f *wire.PartitionFigures) float64 { return float64(f.Replicas) })
-	p.partitions(d, "kafka_cluster_partition_insyncreplicascount", "Number of replicas in sync.", func(f *wire.PartitionFigures) float64 { return float64(f.InSync) })
-	p.partitions(d, "kafka_cluster_partition_underreplicated", "1 if a replica is out of sync.", func(f *wire.PartitionFigures) float64 { return truth(f.Lacking) })
-	p.partitions(d, "kafka_cluster_partition_underminisr", "1 if fewer replicas than min.insync.replicas are in sync.", func(f *wire.PartitionFigures) float64 { return truth(f.InSync < f.MinISR) })
-	p.partitions(d, "kafka_cluster_partition_atminisr", "1 if exactly min.insync.replicas replicas are in sync.", func(f *wire.PartitionFigures) float64 { return truth(f.InSync == f.MinISR) })
+	p.partitions(d, "kafka_cluster_partition_insyncreplicascount", "Number of replicas in sync.",
+		func(f *wire.PartitionFigures) float64 { return float64(f.InSync) })
+	p.partitions(d, "kafka_cluster_partition_underreplicated", "1 if a replica is out of sync.",
+		func(f *wire.PartitionFigures) float64 { return truth(f.Lacking) })
+	p.partitions(d, "kafka_cluster_partition_underminisr", "1 if fewer replicas than min.insync.replicas are in sync.",
+		func(f *wire.PartitionFigures) float64 { return truth(f.InSync < f.MinISR) })
+	p.partitions(d, "kafka_cluster_partition_atminisr", "1 if exactly min.insync.replicas replicas are in sync.",
+		func(f *wire.PartitionFigures) float64 { return truth(f.InSync == f.MinISR) })
 	p.offsets(d, "kafka_log_log_size", "Bytes of the leader's log.", func(f *wire.PartitionFigures) int64 { return f.Bytes })
 	p.offsets(d, "kafka_log_log_logstartoffset", "Offset of the first record.", func(f *wire.PartitionFigures) int64 { return int64(f.Start) })
 	p.offsets(d, "kafka_log_log_logendoffset", "Offset of the next record.", func(f *wire.PartitionFigures) int64 { return int64(f.LogEnd) })
@@ -54,7 +62,10 @@ func (p *page) kafka(d *data) {
 		{"totalproducerequests", "Batches from producers.", func(t *wire.TopicFigures) int64 { return t.Produced + t.Refused }},
 		{"failedproducerequests", "Batches that the leader refused.", func(t *wire.TopicFigures) int64 { return t.Refused }},
 		{"totalfetchrequests", "Answers with records to consumers.", func(t *wire.TopicFigures) int64 { return t.Fetched }},
-		{"failedfetchrequests", "Always 0: Troupe counts failed fetches only by error, in troupe_kafka_errors_total.", func(*wire.TopicFigures) int64 { return 0 }},
+		{
+			"failedfetchrequests", "Always 0: Troupe counts failed fetches only by error, in troupe_kafka_errors_total.",
+			func(*wire.TopicFigures) int64 { return 0 },
+		},
 	} {
 		p.each(len(d.Topics), "kafka_server_brokertopicmetrics_"+m.name+"_total", counter, m.help, func(i int) (string, float64, bool) {
 			return labels("topic", d.Topics[i].Topic), float64(m.value(&d.Topics[i])), served(&d.Topics[i])

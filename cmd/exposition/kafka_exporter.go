@@ -12,21 +12,28 @@ import (
 func (p *page) kafkaExporter(d *data) {
 	if d.Controller {
 		p.one("kafka_brokers", "Number of brokers that serve clients.", float64(d.working()))
-		p.each(len(d.Brokers), "kafka_broker_info", gauge, "Always 1; the labels show the id and the address of a broker.", func(i int) (string, float64, bool) {
-			b := &d.Brokers[i]
-			return labels("id", number(int32(b.ID)), "address", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))), 1, !b.Fenced
-		})
+		p.each(len(d.Brokers), "kafka_broker_info", gauge, "Always 1; the labels show the id and the address of a broker.",
+			func(i int) (string, float64, bool) {
+				b := &d.Brokers[i]
+				return labels("id", number(int32(b.ID)), "address", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))), 1, !b.Fenced
+			})
 		p.each(len(d.Cluster), "kafka_topic_partitions", gauge, "Number of partitions of the topic.", func(i int) (string, float64, bool) {
 			return labels("topic", d.Cluster[i].Topic), float64(d.Cluster[i].Partitions), true
 		})
 	}
-	p.offsets(d, "kafka_topic_partition_current_offset", "High watermark of the partition.", func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
-	p.offsets(d, "kafka_topic_partition_oldest_offset", "Offset of the first record of the partition.", func(f *wire.PartitionFigures) int64 { return int64(f.Start) })
-	p.partitions(d, "kafka_topic_partition_leader", "Id of the broker that leads the partition, or -1.", func(f *wire.PartitionFigures) float64 { return float64(f.Leader) })
-	p.partitions(d, "kafka_topic_partition_replicas", "Number of replicas of the partition.", func(f *wire.PartitionFigures) float64 { return float64(f.Replicas) })
+	p.offsets(d, "kafka_topic_partition_current_offset", "High watermark of the partition.",
+		func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
+	p.offsets(d, "kafka_topic_partition_oldest_offset", "Offset of the first record of the partition.",
+		func(f *wire.PartitionFigures) int64 { return int64(f.Start) })
+	p.partitions(d, "kafka_topic_partition_leader", "Id of the broker that leads the partition, or -1.",
+		func(f *wire.PartitionFigures) float64 { return float64(f.Leader) })
+	p.partitions(d, "kafka_topic_partition_replicas", "Number of replicas of the partition.",
+		func(f *wire.PartitionFigures) float64 { return float64(f.Replicas) })
 	p.partitions(d, "kafka_topic_partition_in_sync_replica", "Number of replicas in sync.", func(f *wire.PartitionFigures) float64 { return float64(f.InSync) })
-	p.partitions(d, "kafka_topic_partition_leader_is_preferred", "1 if the preferred replica leads the partition.", func(f *wire.PartitionFigures) float64 { return truth(f.Preferred) })
-	p.partitions(d, "kafka_topic_partition_under_replicated_partition", "1 if a replica is out of sync.", func(f *wire.PartitionFigures) float64 { return truth(f.Lacking) })
+	p.partitions(d, "kafka_topic_partition_leader_is_preferred", "1 if the preferred replica leads the partition.",
+		func(f *wire.PartitionFigures) float64 { return truth(f.Preferred) })
+	p.partitions(d, "kafka_topic_partition_under_replicated_partition", "1 if a replica is out of sync.",
+		func(f *wire.PartitionFigures) float64 { return truth(f.Lacking) })
 
 	p.each(len(d.Groups), "kafka_consumergroup_members", gauge, "Members of the group.", func(i int) (string, float64, bool) {
 		return labels("consumergroup", string(d.Groups[i].Group)), float64(d.Groups[i].Members), true

@@ -72,7 +72,8 @@ func (p *page) redpandaCluster(d *data) {
 	}
 	topics("redpanda_kafka_partitions", gauge, "Partitions of the topic.", func(t *wire.TopicLeaders) int64 { return int64(t.Partitions) })
 	topics("redpanda_kafka_replicas", gauge, "Replicas of each partition of the topic.", func(t *wire.TopicLeaders) int64 { return int64(t.Replicas) })
-	topics("redpanda_raft_leadership_changes", counter, "How often the partitions of the topic have got a leader.", func(t *wire.TopicLeaders) int64 { return t.Elections })
+	topics("redpanda_raft_leadership_changes", counter, "How often the partitions of the topic have got a leader.",
+		func(t *wire.TopicLeaders) int64 { return t.Elections })
 }
 
 // inNamespace returns the labels of a topic. In Redpanda, the topics of Kafka clients are in the namespace "kafka".
@@ -88,17 +89,19 @@ func (p *page) redpandaTopics(d *data) {
 	p.each(len(d.Partitions), "redpanda_kafka_max_offset", gauge, "High watermark of the partition.", func(i int) (string, float64, bool) {
 		return ofPartition[i], float64(d.Partitions[i].HighWatermark), d.Partitions[i].Known
 	})
-	p.each(len(d.Partitions), "redpanda_kafka_under_replicated_replicas", gauge, "Replicas of the partition that are out of sync.", func(i int) (string, float64, bool) {
-		f := &d.Partitions[i]
-		return ofPartition[i], max(float64(f.Replicas-f.InSync), 0) * truth(f.Lacking), true
-	})
-	p.each(2*len(d.Topics), "redpanda_kafka_request_bytes_total", counter, "Bytes of records from producers and to consumers.", func(i int) (string, float64, bool) {
-		t := &d.Topics[i/2]
-		if i%2 == 0 {
-			return inNamespace(t.Topic, "redpanda_request", "produce"), float64(t.Clients.BytesIn), served(t)
-		}
-		return inNamespace(t.Topic, "redpanda_request", "consume"), float64(t.Clients.BytesOut), served(t)
-	})
+	p.each(len(d.Partitions), "redpanda_kafka_under_replicated_replicas", gauge, "Replicas of the partition that are out of sync.",
+		func(i int) (string, float64, bool) {
+			f := &d.Partitions[i]
+			return ofPartition[i], max(float64(f.Replicas-f.InSync), 0) * truth(f.Lacking), true
+		})
+	p.each(2*len(d.Topics), "redpanda_kafka_request_bytes_total", counter, "Bytes of records from producers and to consumers.",
+		func(i int) (string, float64, bool) {
+			t := &d.Topics[i/2]
+			if i%2 == 0 {
+				return inNamespace(t.Topic, "redpanda_request", "produce"), float64(t.Clients.BytesIn), served(t)
+			}
+			return inNamespace(t.Topic, "redpanda_request", "consume"), float64(t.Clients.BytesOut), served(t)
+		})
 }
 
 func (p *page) redpandaRequests(d *data) {
@@ -123,21 +126,23 @@ func (p *page) redpandaGroups(d *data) {
 	p.each(len(d.Groups), "redpanda_kafka_consumer_group_consumers", gauge, "Members of the group.", func(i int) (string, float64, bool) {
 		return labels("redpanda_group", string(d.Groups[i].Group)), float64(d.Groups[i].Members), true
 	})
-	p.each(len(d.Groups), "redpanda_kafka_consumer_group_topics", gauge, "Topics in which the group has committed offsets.", func(i int) (string, float64, bool) {
-		topics := 0
-		for j, o := range d.Groups[i].Offsets {
-			if j == 0 || o.Topic != d.Groups[i].Offsets[j-1].Topic {
-				topics++
+	p.each(len(d.Groups), "redpanda_kafka_consumer_group_topics", gauge, "Topics in which the group has committed offsets.",
+		func(i int) (string, float64, bool) {
+			topics := 0
+			for j, o := range d.Groups[i].Offsets {
+				if j == 0 || o.Topic != d.Groups[i].Offsets[j-1].Topic {
+					topics++
+				}
 			}
-		}
-		return labels("redpanda_group", string(d.Groups[i].Group)), float64(topics), true
-	})
+			return labels("redpanda_group", string(d.Groups[i].Group)), float64(topics), true
+		})
 	var offsets []committed
 	for i := range d.Groups {
 		for j := range d.Groups[i].Offsets {
 			o := &d.Groups[i].Offsets[j]
 			offsets = append(offsets, committed{
-				CommittedFigures: o, labels: labels("redpanda_group", string(d.Groups[i].Group), "redpanda_topic", o.Topic, "redpanda_partition", number(o.Partition)),
+				CommittedFigures: o,
+				labels:           labels("redpanda_group", string(d.Groups[i].Group), "redpanda_topic", o.Topic, "redpanda_partition", number(o.Partition)),
 			})
 		}
 	}

@@ -5,7 +5,8 @@ import "github.com/troupe-mq/troupe/wire"
 // troupe writes the metrics with Troupe's own names, except those in the broker's Prometheus registry.
 func (p *page) troupe(d *data) {
 	p.offsets(d, "troupe_partition_log_end_offset", "Offset of the next record.", func(f *wire.PartitionFigures) int64 { return int64(f.LogEnd) })
-	p.offsets(d, "troupe_partition_high_watermark", "Consumers can read the records below this offset.", func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
+	p.offsets(d, "troupe_partition_high_watermark", "Consumers can read the records below this offset.",
+		func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
 	p.offsets(d, "troupe_partition_log_start_offset", "Offset of the first record.", func(f *wire.PartitionFigures) int64 { return int64(f.Start) })
 	p.offsets(d, "troupe_partition_size_bytes", "Bytes of the log.", func(f *wire.PartitionFigures) int64 { return f.Bytes })
 
@@ -19,11 +20,15 @@ func (p *page) troupe(d *data) {
 		})
 	}
 	topics("troupe_topic_bytes_in_total", "Bytes appended since the broker started.", func(t *wire.TopicFigures) int64 { return t.Appended.BytesIn }, true)
-	topics("troupe_topic_records_in_total", "Records appended since the broker started.", func(t *wire.TopicFigures) int64 { return t.Appended.RecordsIn }, true)
-	topics("troupe_topic_produced_bytes_total", "Bytes from producers, without replication.", func(t *wire.TopicFigures) int64 { return t.Clients.BytesIn }, false)
-	topics("troupe_topic_produced_records_total", "Records from producers, without replication.", func(t *wire.TopicFigures) int64 { return t.Clients.RecordsIn }, false)
+	topics("troupe_topic_records_in_total", "Records appended since the broker started.",
+		func(t *wire.TopicFigures) int64 { return t.Appended.RecordsIn }, true)
+	topics("troupe_topic_produced_bytes_total", "Bytes from producers, without replication.",
+		func(t *wire.TopicFigures) int64 { return t.Clients.BytesIn }, false)
+	topics("troupe_topic_produced_records_total", "Records from producers, without replication.",
+		func(t *wire.TopicFigures) int64 { return t.Clients.RecordsIn }, false)
 	topics("troupe_topic_consumed_bytes_total", "Bytes sent to consumers.", func(t *wire.TopicFigures) int64 { return t.Clients.BytesOut }, false)
-	topics("troupe_topic_consumed_records_total", "Records sent to consumers; partly an estimate.", func(t *wire.TopicFigures) int64 { return t.Clients.RecordsOut }, false)
+	topics("troupe_topic_consumed_records_total", "Records sent to consumers; partly an estimate.",
+		func(t *wire.TopicFigures) int64 { return t.Clients.RecordsOut }, false)
 
 	if d.Broker == wire.NoBroker {
 		return
@@ -32,7 +37,8 @@ func (p *page) troupe(d *data) {
 	counted := d.counts()
 	p.one("troupe_partitions_led", "Partitions that this broker leads.", float64(counted.leads))
 	p.one("troupe_partitions_under_replicated", "Partitions that this broker leads, and of which a replica is out of sync.", float64(counted.lacking))
-	p.one("troupe_partitions_under_min_isr", "Partitions that this broker leads, and that refuse records because fewer replicas than min.insync.replicas are in sync.", float64(counted.underMinISR))
+	p.one("troupe_partitions_under_min_isr",
+		"Partitions that this broker leads, and that refuse records because fewer replicas than min.insync.replicas are in sync.", float64(counted.underMinISR))
 	if d.Controller {
 		p.one("troupe_cluster_brokers", "Brokers that serve clients; only at the controller.", float64(d.working()))
 		p.one("troupe_cluster_brokers_fenced", "Registered brokers that do not serve clients; only at the controller.", float64(len(d.Brokers)-d.working()))
@@ -103,7 +109,8 @@ func (p *page) disks(d *data) {
 	}
 	disks("troupe_disk_online", "1 if the broker can use the log directory.", func(k *wire.Disk) (float64, bool) { return truth(k.Err == nil), true })
 	disks("troupe_disk_size_bytes", "Size of the volume of the log directory.", func(k *wire.Disk) (float64, bool) { return float64(k.Total), k.Total >= 0 })
-	disks("troupe_disk_free_bytes", "Free space of the volume of the log directory.", func(k *wire.Disk) (float64, bool) { return float64(k.Free), k.Free >= 0 })
+	disks("troupe_disk_free_bytes", "Free space of the volume of the log directory.",
+		func(k *wire.Disk) (float64, bool) { return float64(k.Free), k.Free >= 0 })
 	disks("troupe_disk_log_bytes", "Bytes of the partitions in the log directory.", func(k *wire.Disk) (float64, bool) { return float64(k.Logs), k.Err == nil })
 }
 
@@ -148,13 +155,19 @@ func (p *page) shareGroups(d *data) {
 	write := func(name, help string, value func(*wire.ShareTotals) float64) {
 		p.each(len(topics), name, gauge, help, func(i int) (string, float64, bool) { return topics[i].labels, value(&topics[i].ShareTotals), true })
 	}
-	write("troupe_share_group_lag_records", "Records of the topic that the share group has not processed.", func(t *wire.ShareTotals) float64 { return float64(t.Lag) })
-	write("troupe_share_group_in_flight_records", "Records that members of the share group are processing.", func(t *wire.ShareTotals) float64 { return float64(t.InFlight) })
-	write("troupe_share_group_waiting_records", "Records that wait for a member of the share group.", func(t *wire.ShareTotals) float64 { return float64(t.Waiting) })
-	write("troupe_share_group_delivered_again_records", "Unprocessed records that a member has had before.", func(t *wire.ShareTotals) float64 { return float64(t.Again) })
-	write("troupe_share_group_dead_records", "Records that were rejected or have reached the limit of deliveries, since the leaders of the partitions began to count.",
+	write("troupe_share_group_lag_records", "Records of the topic that the share group has not processed.",
+		func(t *wire.ShareTotals) float64 { return float64(t.Lag) })
+	write("troupe_share_group_in_flight_records", "Records that members of the share group are processing.",
+		func(t *wire.ShareTotals) float64 { return float64(t.InFlight) })
+	write("troupe_share_group_waiting_records", "Records that wait for a member of the share group.",
+		func(t *wire.ShareTotals) float64 { return float64(t.Waiting) })
+	write("troupe_share_group_delivered_again_records", "Unprocessed records that a member has had before.",
+		func(t *wire.ShareTotals) float64 { return float64(t.Again) })
+	write("troupe_share_group_dead_records",
+		"Records that were rejected or have reached the limit of deliveries, since the leaders of the partitions began to count.",
 		func(t *wire.ShareTotals) float64 { return float64(t.Dead) })
-	write("troupe_share_group_oldest_seconds", "Age of the oldest record that the share group has not processed, or 0.", func(t *wire.ShareTotals) float64 { return t.Oldest.Seconds() })
+	write("troupe_share_group_oldest_seconds", "Age of the oldest record that the share group has not processed, or 0.",
+		func(t *wire.ShareTotals) float64 { return t.Oldest.Seconds() })
 }
 
 // topicLag says how far a group is behind in a topic.

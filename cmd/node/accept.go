@@ -60,8 +60,10 @@ func (l *openLimit) leave() { l.open.Add(-1) }
 
 func newAcceptor(l net.Listener, port string, maxOpen, maxSilent int, log *slog.Logger) acceptor {
 	return acceptor{
-		listener: retryingListener{Listener: l, port: port, log: log}, limit: &openLimit{max: func() int { return maxOpen }}, maxSilent: min(maxSilent, (maxOpen+1)/2),
-		waiting: make(map[net.Conn]struct{}), held: make(map[net.Conn]*time.Timer),
+		listener:  retryingListener{Listener: l, port: port, log: log},
+		limit:     &openLimit{max: func() int { return maxOpen }},
+		maxSilent: min(maxSilent, (maxOpen+1)/2),
+		waiting:   make(map[net.Conn]struct{}), held: make(map[net.Conn]*time.Timer),
 	}
 }
 

@@ -56,7 +56,8 @@ func (c Config) needsPasswords() bool {
 func (n *Node) warnOfLockout() {
 	if n.cfg.needsPasswords() && len(n.broker.Users()) == 0 {
 		n.log.Warn("no client can log in, because the cluster has no users",
-			"remedy", "restart a broker with one more listener, such as PLAINTEXT://127.0.0.1:9092, and add a user there with troupe user add; for a new cluster, set "+KeyFirstUser)
+			"remedy", "restart a broker with one more listener, such as PLAINTEXT://127.0.0.1:9092, "+
+				"and add a user there with troupe user add; for a new cluster, set "+KeyFirstUser)
 	}
 	if !n.cfg.authorizes() || n.cfg.Static[KeySuperUsers] != "" || n.cfg.staticBool(KeyOpenWithoutACL, false) {
 		return

@@ -16,10 +16,14 @@ func (n *Node) openCertificates(listener string, cfg certs.Config) (*certs.Sourc
 	labels := prometheus.Labels{"listener": listener}
 	n.registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "troupe_certificate_expiry_timestamp_seconds", Help: "Time at which the certificate of a listener expires, in seconds since 1970.", ConstLabels: labels,
+			Name:        "troupe_certificate_expiry_timestamp_seconds",
+			Help:        "Time at which the certificate of a listener expires, in seconds since 1970.",
+			ConstLabels: labels,
 		}, func() float64 { return float64(source.Expires().Unix()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "troupe_certificate_problems", Help: "1 if the certificate of a listener is not valid, or if files that replace it cannot be used; the log says why.", ConstLabels: labels,
+			Name:        "troupe_certificate_problems",
+			Help:        "1 if the certificate of a listener is not valid, or if files that replace it cannot be used; the log says why.",
+			ConstLabels: labels,
 		}, func() float64 {
 			if source.Problem() != nil {
 				return 1

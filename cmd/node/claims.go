@@ -88,7 +88,9 @@ func (n *Node) onHello(ctx context.Context, asker wire.Hello) {
 			n.reportEnd(yielded)
 		}
 	case bootstrap.Contest:
-		claim := fmt.Errorf("cluster %s knows this broker as its broker %d, but this broker belongs to cluster %s, which is in use: remove broker %[2]d from cluster %[1]s, or start this broker with an empty data directory and --join HOST:PORT of a broker in cluster %[1]s",
+		claim := fmt.Errorf("cluster %s knows this broker as its broker %d, but this broker belongs to cluster %s, which is in use: "+
+			"remove broker %[2]d from cluster %[1]s, "+
+			"or start this broker with an empty data directory and --join HOST:PORT of a broker in cluster %[1]s",
 			asker.ClusterID, asker.Known, me.ClusterID)
 		if n.claim.record(n.opts.Now(), claim) {
 			n.log.Error("another cluster claims this broker", "err", claim)
@@ -121,7 +123,8 @@ func (n *Node) lookForMissing() error {
 			}
 			if now := n.opts.Now(); now.Sub(logged[found.ClusterID]) >= claimLogInterval {
 				logged[found.ClusterID] = now
-				n.log.Error("a broker of another cluster answers at the address of a missing broker", "broker", m.Broker, "address", m.Address, "cluster_id", found.ClusterID)
+				n.log.Error("a broker of another cluster answers at the address of a missing broker",
+					"broker", m.Broker, "address", m.Address, "cluster_id", found.ClusterID)
 			}
 		}
 	}

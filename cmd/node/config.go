@@ -92,7 +92,7 @@ type Config struct {
 	AdminSecurity AdminSecurity
 
 	Join             []string // host:port of each broker to join
-	ClusterAdvertise string   // host:port that other brokers connect to; port 0 stands for the port of Cluster; if ClusterAdvertise is "", host and port are derived from Cluster
+	ClusterAdvertise string   // host:port that other brokers connect to; port 0: the port of Cluster; "": derived from Cluster
 	ClusterKeyFile   string   // file with the keys that encrypt gossip, or "" for no encryption
 	ClusterTLS       TLSFiles // certificates for TLS between brokers
 

@@ -66,7 +66,8 @@ func (c Config) validateReach() error {
 	}
 	for _, address := range c.Join {
 		if other, _, err := splitAddress(address); err == nil && !wire.IsLoopback(other) {
-			return fmt.Errorf("%s is %s, which only this machine can reach, but %s names %s: add --cluster 0.0.0.0:%d, and --cluster-advertise HOST:PORT if other brokers reach this machine by another address",
+			return fmt.Errorf("%s is %s, which only this machine can reach, but %s names %s: add --cluster 0.0.0.0:%d, "+
+				"and --cluster-advertise HOST:PORT if other brokers reach this machine by another address",
 				KeyCluster, c.Cluster, KeyJoin, address, port)
 		}
 	}

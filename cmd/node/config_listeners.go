@@ -145,7 +145,8 @@ func (n listenerNames) protocol(name string) (wire.SecurityProtocol, error) {
 			return p, nil
 		}
 	}
-	return "", fmt.Errorf("listener %s has no protocol; add %s:PLAINTEXT to %s, or SSL, SASL_PLAINTEXT or SASL_SSL instead of PLAINTEXT", name, name, keyProtocols)
+	return "", fmt.Errorf("listener %s has no protocol; add %s:PLAINTEXT to %s, or SSL, SASL_PLAINTEXT or SASL_SSL instead of PLAINTEXT",
+		name, name, keyProtocols)
 }
 
 // readListeners returns the listeners for clients.
@@ -183,7 +184,8 @@ func (r reader) readListeners(settings map[string]Setting) ([]Listener, error) {
 func (n listenerNames) parseListeners(value string, advertised []listenerEntry) ([]Listener, error) {
 	entries := n.entries(value)
 	if len(entries) == 0 {
-		return nil, fmt.Errorf("%q is for controllers only, but every Troupe broker serves clients and can become the controller: do not start Troupe with this configuration, or add an address for clients with --listen host:port", value)
+		return nil, fmt.Errorf("%q is for controllers only, but every Troupe broker serves clients and can become the controller: "+
+			"do not start Troupe with this configuration, or add an address for clients with --listen host:port", value)
 	}
 	if len(entries) == 1 && len(advertised) == 1 {
 		entries[0].name = cmp.Or(entries[0].name, advertised[0].name)
@@ -199,7 +201,8 @@ func (n listenerNames) parseListeners(value string, advertised []listenerEntry) 
 			return nil, err
 		}
 		if slices.ContainsFunc(listeners, func(other Listener) bool { return other.Name == l.Name }) {
-			return nil, fmt.Errorf("two listeners have the name %s; give each a name of its own, as in PLAINTEXT://0.0.0.0:9092,PLAINTEXT_OUTSIDE://0.0.0.0:9093", l.Name)
+			return nil, fmt.Errorf("two listeners have the name %s; give each a name of its own, "+
+				"as in PLAINTEXT://0.0.0.0:9092,PLAINTEXT_OUTSIDE://0.0.0.0:9093", l.Name)
 		}
 		listeners = append(listeners, l)
 	}

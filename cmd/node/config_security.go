@@ -58,7 +58,9 @@ const (
 // hasEffect reports whether the setting has an effect. A setting for one mechanism has none if this mechanism does not
 // use the key.
 func (o override) hasEffect() bool {
-	return o.mechanism == "" || o.key == keyReauthenticate || o.key == keyJAAS || o.mechanism == sasl.OAuthBearer && strings.HasPrefix(o.key, "sasl.oauthbearer.")
+	ofEveryMechanism := o.key == keyReauthenticate || o.key == keyJAAS
+	ofOAuth := o.mechanism == sasl.OAuthBearer && strings.HasPrefix(o.key, "sasl.oauthbearer.")
+	return o.mechanism == "" || ofEveryMechanism || ofOAuth
 }
 
 // SASL says how the clients of a listener authenticate.
@@ -127,7 +129,8 @@ func parseSASL(l *Listener, of func(mechanism string) ownSettings) (*SASL, error
 	for _, mechanism := range s.Mechanisms {
 		own := of(mechanism)
 		if jaasUser.MatchString(own[keyJAAS]) {
-			return nil, errors.New("the JAAS configuration (sasl.jaas.config, or the file that KAFKA_OPTS names) has users, but Troupe reads no users from files: remove it, and add each user to the cluster with troupe user add")
+			return nil, errors.New("the JAAS configuration (sasl.jaas.config, or the file that KAFKA_OPTS names) has users, " +
+				"but Troupe reads no users from files: remove it, and add each user to the cluster with troupe user add")
 		}
 		s.MaxLifetimes[mechanism] = time.Duration(own.number(keyReauthenticate)) * time.Millisecond
 	}
@@ -136,7 +139,8 @@ func parseSASL(l *Listener, of func(mechanism string) ownSettings) (*SASL, error
 		//
 		// Kafka: offers PLAIN without encryption, too.
 		if s.Mechanisms = slices.DeleteFunc(s.Mechanisms, func(m string) bool { return m == sasl.Plain }); len(s.Mechanisms) == 0 {
-			return nil, errors.New("with PLAIN, clients send their passwords, and SASL_PLAINTEXT does not encrypt them: use SASL_SSL, or SCRAM-SHA-512 in sasl.enabled.mechanisms")
+			return nil, errors.New("with PLAIN, clients send their passwords, and SASL_PLAINTEXT does not encrypt them: " +
+				"use SASL_SSL, or SCRAM-SHA-512 in sasl.enabled.mechanisms")
 		}
 		s.PlainDropped = true
 	}
@@ -223,7 +227,9 @@ func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listene
 		name := strings.ToUpper(o.listener)
 		_, mapped := r.names.mapped(name)
 		known := !ofListener || exists[name] || mapped || r.names.isController(name)
-		if !meansClientAuth(o.key) || known && o.key == keyClientAuth && o.hasEffect() || slices.Contains([]string{"", "none"}, strings.ToLower(settings[key].Value)) {
+		inForce := known && o.key == keyClientAuth && o.hasEffect()
+		demandsNothing := slices.Contains([]string{"", "none"}, strings.ToLower(settings[key].Value))
+		if !meansClientAuth(o.key) || inForce || demandsNothing {
 			continue
 		}
 		write := strings.Join(right, " or ")
@@ -233,7 +239,8 @@ func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listene
 		case known:
 			write = overridePrefix + o.listener + "." + keyClientAuth
 		}
-		problems = append(problems, fmt.Errorf("%s: no listener uses %s, so clients would need no certificate: write %s", cmp.Or(settings[key].Origin, key), key, write))
+		problems = append(problems, fmt.Errorf("%s: no listener uses %s, so clients would need no certificate: write %s",
+			cmp.Or(settings[key].Origin, key), key, write))
 	}
 	return errors.Join(problems...)
 }

@@ -69,7 +69,8 @@ func (n *Node) openDirectories(context.Context) error {
 		}
 	}
 	for _, d := range n.offline {
-		n.log.Error("log directory is offline: it looks new, although this broker has used it; mount its disk, or see \"troupe cluster replace-directory --help\"",
+		n.log.Error("log directory is offline: it looks new, although this broker has used it; "+
+			"mount its disk, or see \"troupe cluster replace-directory --help\"",
 			"dir", d.Path, "directory_id", d.DirectoryID)
 	}
 	if len(n.offline) > 0 {

@@ -144,7 +144,8 @@ func (a helloClient) hello(ctx context.Context, address string, self wire.Hello)
 		return wire.Hello{}, err
 	}
 	if answer.Protocol != wire.HelloProtocol {
-		return wire.Hello{}, fmt.Errorf("the broker at %s uses version %d of the Hello protocol, and this broker uses version %d", address, answer.Protocol, wire.HelloProtocol)
+		return wire.Hello{}, fmt.Errorf("the broker at %s uses version %d of the Hello protocol, and this broker uses version %d",
+			address, answer.Protocol, wire.HelloProtocol)
 	}
 	return answer, nil
 }
@@ -231,7 +232,8 @@ func (a helloClient) askWith(ctx context.Context, address string, kind wire.Kind
 // malformed request, and answers at once instead of waiting for more bytes.
 const questionCorrelation = 0x0d0a0d0a
 
-var errAdminPort = wire.Errorf(wire.MismatchedEndpointType, "this port speaks HTTP, like the admin port of a broker; --join needs the --cluster port of a broker, which is 7946 by default")
+var errAdminPort = wire.Errorf(wire.MismatchedEndpointType,
+	"this port speaks HTTP, like the admin port of a broker; --join needs the --cluster port of a broker, which is 7946 by default")
 
 // closeWith closes a connection when ctx ends, so that pending reads and writes return. The caller passes the underlying connection,
 // not the TLS connection on top of it: the Close of a TLS connection first sends a message, which can block.

@@ -29,7 +29,8 @@ type LeftBehindError struct {
 }
 
 func (e *LeftBehindError) Error() string {
-	return fmt.Sprintf("the cluster was recovered without this broker, according to the broker at %s (recovery epoch %d): joining the recovered cluster", e.Join, e.RecoveryEpoch)
+	return fmt.Sprintf("the cluster was recovered without this broker, according to the broker at %s (recovery epoch %d): "+
+		"joining the recovered cluster", e.Join, e.RecoveryEpoch)
 }
 
 // leftBehind holds what a running broker knows about a recovery of its cluster without this broker.
@@ -74,12 +75,14 @@ func (n *Node) checkRecovery(context.Context) error {
 		return err
 	}
 	if mark.RecoveryEpoch > 0 {
-		return fmt.Errorf("an earlier \"troupe cluster recover\" on %s was not finished: run this command again, with all --data directories of this broker", n.dirs[0].Path())
+		return fmt.Errorf("an earlier \"troupe cluster recover\" on %s was not finished: "+
+			"run this command again, with all --data directories of this broker", n.dirs[0].Path())
 	}
 	first := n.dirs[0].Identity()
 	for _, d := range n.dirs[1:] {
 		if d.Identity().RecoveryEpoch > first.RecoveryEpoch {
-			return fmt.Errorf("%[1]s has metadata from before a recovery of the cluster, but the broker has used %[2]s after the recovery: %[1]s is an old copy; use the original directory, or a copy from after the recovery",
+			return fmt.Errorf("%[1]s has metadata from before a recovery of the cluster, but the broker has used %[2]s after the recovery: "+
+				"%[1]s is an old copy; use the original directory, or a copy from after the recovery",
 				n.dirs[0].Path(), d.Path())
 		}
 	}

@@ -68,7 +68,9 @@ func peerMetrics(reg prometheus.Registerer) *peer.Metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, []string{label})
 	}
 	m := &peer.Metrics{
-		Up:            prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_peer_links", Help: "Brokers to which both the control link and the bulk link are connected."}),
+		Up: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "troupe_peer_links", Help: "Brokers to which both the control link and the bulk link are connected.",
+		}),
 		SentBytes:     vec("troupe_peer_sent_bytes_total", "Bytes sent to other brokers, by link.", "link"),
 		ReceivedBytes: vec("troupe_peer_received_bytes_total", "Bytes received from other brokers, by link.", "link"),
 		Sent:          vec("troupe_peer_sent_messages_total", "Messages queued for other brokers, by kind.", "kind"),

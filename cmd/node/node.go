@@ -188,8 +188,8 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	ctx, n.left.abandon = context.WithCancelCause(ctx)
 	defer n.left.abandon(nil)
 	for _, step := range []func(context.Context) error{
-		n.applyQuorum, n.listen, n.findOpenPorts, n.openDirectories, n.saveQuorumUse, n.checkRecovery, n.finishYielding, n.startConsole, n.openClusterPort, n.openClientPorts,
-		n.joinCluster, n.checkCopy, n.connect, n.startActors, n.serveClients,
+		n.applyQuorum, n.listen, n.findOpenPorts, n.openDirectories, n.saveQuorumUse, n.checkRecovery, n.finishYielding,
+		n.startConsole, n.openClusterPort, n.openClientPorts, n.joinCluster, n.checkCopy, n.connect, n.startActors, n.serveClients,
 	} {
 		if err := step(ctx); err != nil {
 			if cause := context.Cause(ctx); errors.As(cause, new(*copyError)) {
@@ -269,7 +269,8 @@ func (n *Node) startActors(ctx context.Context) error {
 	broker, err := actors.Start(ctx, cfg, actors.Dependencies{
 		Dirs: n.dirs, FS: n.opts.FS, RaftID: identity.RaftID, Links: linkTable{n.links, n}, GossipKeys: n.gossipKeys,
 		Metrics: actors.NewMetrics(n.registry), Memory: n.memory, Clients: &n.activity,
-		Connections: func(q *wire.ListClients) *wire.ClientList { return n.connections.List(q, nil) }, Now: n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels,
+		Connections: func(q *wire.ListClients) *wire.ClientList { return n.connections.List(q, nil) },
+		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels,
 	})
 	endWarnings()
 	if err != nil {

@@ -49,7 +49,8 @@ func (n *Node) findOpenPorts(context.Context) error {
 		return float64(len(n.exposed.ports))
 	}))
 	if len(n.exposed.ports) > 0 {
-		n.log.Warn("any program in the network can use ports without authentication", "ports", n.exposed.ports, "remedy", strings.Join(n.exposed.remedies, "; "))
+		n.log.Warn("any program in the network can use ports without authentication",
+			"ports", n.exposed.ports, "remedy", strings.Join(n.exposed.remedies, "; "))
 	}
 	if n.exposed.superUsers {
 		n.log.Warn(superUsersWarning, "remedy", superUsersRemedy)
@@ -157,7 +158,8 @@ func (c Config) linksAreOpen() bool { return c.ClusterTLS.Cert == "" || c.Cluste
 // warnings returns sentences for operators, or nothing if there is nothing to warn of.
 func (o *openPorts) warnings() (warnings []string) {
 	if len(o.ports) > 0 {
-		warnings = append(warnings, "without authentication, any program in the network can use port "+strings.Join(o.ports, ", ")+": "+strings.Join(o.remedies, "; "))
+		ports, remedies := strings.Join(o.ports, ", "), strings.Join(o.remedies, "; ")
+		warnings = append(warnings, "without authentication, any program in the network can use port "+ports+": "+remedies)
 	}
 	if o.superUsers {
 		warnings = append(warnings, superUsersWarning+"; "+superUsersRemedy)

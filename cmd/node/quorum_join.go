@@ -39,12 +39,14 @@ func (n *Node) applyQuorum(context.Context) error {
 	case err != nil:
 		return err
 	case !uses && len(quorum.Voters) > 1:
-		n.log.Warn("ignoring the addresses of Kafka's controllers: this broker founded or joined its cluster without them, and keeps its cluster address", "controllers", quorum.Voters)
+		n.log.Warn("ignoring the addresses of Kafka's controllers: "+
+			"this broker founded or joined its cluster without them, and keeps its cluster address", "controllers", quorum.Voters)
 		return nil
 	case !uses:
 		return nil
 	case slices.Contains(secured, quorum.Protocol) && n.cfg.ClusterTLS == (TLSFiles{}):
-		return fmt.Errorf("%s: the controller listener is configured for %s, but Troupe's brokers authenticate to each other only with certificates: set %s, %s and %s",
+		return fmt.Errorf("%s: the controller listener is configured for %s, "+
+			"but Troupe's brokers authenticate to each other only with certificates: set %s, %s and %s",
 			KeyListen, quorum.Protocol, KeyClusterTLSCert, KeyClusterTLSKey, KeyClusterTLSCA)
 	}
 	n.cfg = n.cfg.joiningBy(quorum)

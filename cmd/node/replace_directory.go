@@ -54,7 +54,8 @@ func PrepareReplacement(first, lost string, opts Options) (*Replacement, error) 
 	})
 	offline := offlineDirectories(found, r.list)
 	if len(offline) == 0 {
-		err := fmt.Errorf("broker %d has no record of %s: first start the broker with this --data directory, and replace the directory only if the broker reports it as offline", r.Broker, lost)
+		err := fmt.Errorf("broker %d has no record of %s: first start the broker with this --data directory, "+
+			"and replace the directory only if the broker reports it as offline", r.Broker, lost)
 		return nil, errors.Join(err, r.Close())
 	}
 	r.DirectoryID = offline[0].DirectoryID

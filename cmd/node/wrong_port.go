@@ -76,6 +76,7 @@ func (s *wrongPort) browser(preface []byte) func(net.Conn) {
 		if _, err := http.ReadRequest(bufio.NewReader(request)); err != nil {
 			return
 		}
-		_, _ = fmt.Fprintf(c, "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
+		_, _ = fmt.Fprintf(c, "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n"+
+			"Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(text), text)
 	}
 }

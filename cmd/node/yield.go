@@ -46,7 +46,8 @@ func (y *Yielding) open(data []string) (err error) {
 		return err
 	}
 	if first.Blank() || !y.has(metadataLogDir) && !y.has(bootstrapFile) {
-		return fmt.Errorf("%s has no metadata ("+metadataLogDir+"): give the --data directories in the same order as for the command \"troupe broker\"", data[0])
+		return fmt.Errorf("%s has no metadata ("+metadataLogDir+"): "+
+			"give the --data directories in the same order as for the command \"troupe broker\"", data[0])
 	}
 	if y.ClusterID != "" {
 		return nil
