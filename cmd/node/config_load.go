@@ -12,7 +12,6 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cmd/input"
-	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 )
 
@@ -121,41 +120,12 @@ func newConfig(settings map[string]Setting, r reader) (Config, error) {
 
 // apply checks one setting and puts it into c.
 func (c *Config) apply(setting Setting, r reader) (err error) {
-	switch setting.Key {
-	case KeyData:
+	switch own, isOwn := ownKeys[setting.Key]; {
+	case setting.Key == KeyData:
 		c.Data, err = r.paths(setting.Value)
-	case KeyListen, KeyAdvertise: // see reader.readListeners
-	case KeyCluster:
-		c.Cluster, err = parseAddress(setting.Value, r.names)
-	case KeyClusterAdvertise:
-		var address string
-		if address, err = (listenerNames{}).only(setting.Value); err == nil {
-			c.ClusterAdvertise, err = parseAdvertised(address)
-		}
-	case KeyJoin:
-		c.Join, err = parseJoin(setting.Value)
-	case KeyClusterKeyFile:
-		c.ClusterKeyFile, err = input.Path(setting.Value, r.home)
-	case KeyClusterTLSCert:
-		c.ClusterTLS.Cert, err = input.Path(setting.Value, r.home)
-	case KeyClusterTLSKey:
-		c.ClusterTLS.Key, err = input.Path(setting.Value, r.home)
-	case KeyClusterTLSCA:
-		c.ClusterTLS.CA, err = input.Path(setting.Value, r.home)
-	case KeyClusterTLSOptional:
-		c.ClusterTLSOptional, err = parseBool(setting.Value)
-	case KeyChaosTokenFile:
-		c.ChaosTokenFile, err = input.Path(setting.Value, r.home)
-	case KeyFirstUser:
-		c.FirstUser.Name = wire.Principal(setting.Value).User()
-	case KeyFirstUserPassword:
-		c.FirstUser.PasswordFile, err = input.Path(setting.Value, r.home)
-	case KeyAdmin:
-		if c.Admin = strings.ToLower(setting.Value); c.Admin != AdminOff {
-			c.Admin, err = parseAddress(adminAddress(c.Admin), r.names)
-		}
-	case keyMonitoringLogin:
-		c.AdminSecurity.Monitoring, err = parseBool(setting.Value)
+	case setting.Key == KeyListen, setting.Key == KeyAdvertise: // see reader.readListeners
+	case isOwn:
+		err = own.set(c, setting.Value, r)
 	default:
 		if o, ofListener := splitOverride(setting.Key); ofListener && metadata.IsListenerKey(o.key) {
 			if _, setting.Value, err = checkKey(o.key, setting.Value); err == nil {

@@ -1,0 +1,151 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/amount"
+)
+
+func TestSettingsPageMatchesCode(t *testing.T) {
+	brokers, topics, groups := allBrokerKeys(), metadata.TopicKeys(), allGroupKeys()
+	var general, ofListeners []metadata.ConfigKey
+	for _, k := range brokers {
+		if metadata.IsListenerKey(k.Name) {
+			ofListeners = append(ofListeners, k)
+		} else {
+			general = append(general, k)
+		}
+	}
+	expectGenerated(t, "SETTINGS.md", map[string]string{
+		"brokers":            brokerTable(t, general),
+		"listeners":          brokerTable(t, ofListeners),
+		"topics":             inheritingTable(t, topics),
+		"groups":             inheritingTable(t, groups),
+		"ignored by brokers": ignoredList(t, brokers),
+		"ignored by topics":  ignoredList(t, topics),
+		"ignored by groups":  ignoredList(t, groups),
+		"ignored prefixes":   wrapLines(asCode(", ", foreignFamilies...), ""),
+	})
+}
+
+// allBrokerKeys returns the broker keys of package metadata and those of this package, sorted by name.
+func allBrokerKeys() []metadata.ConfigKey {
+	keys := make(map[string]metadata.ConfigKey)
+	for _, k := range metadata.BrokerKeys() {
+		keys[k.Name] = k
+	}
+	for name, own := range ownKeys {
+		keys[name] = metadata.ConfigKey{Name: name, Doc: own.doc, Default: own.byDefault, Unset: own.byDefault == ""}
+	}
+	for name, doc := range quorumKeys {
+		keys[name] = metadata.ConfigKey{Name: name, Doc: doc, Unset: true}
+	}
+	return slices.SortedFunc(maps.Values(keys), func(a, b metadata.ConfigKey) int { return strings.Compare(a.Name, b.Name) })
+}
+
+func allGroupKeys() (keys []metadata.ConfigKey) {
+	for _, entry := range metadata.NewImage().Local(wire.NoBroker, nil).GroupConfigEntries("any") {
+		k, _ := metadata.LookupGroupKey(entry.Name)
+		keys = append(keys, *k)
+	}
+	return keys
+}
+
+// brokerTable returns the table of the broker keys that have an effect.
+func brokerTable(t *testing.T, keys []metadata.ConfigKey) string {
+	t.Helper()
+	changes := map[metadata.Update]string{metadata.ReadOnly: "restart", metadata.PerBroker: "live", metadata.ClusterWide: "live, cluster"}
+	var table strings.Builder
+	table.WriteString(tableHead("Key, variable, flag", "Default", "Change", "Meaning"))
+	for _, k := range keys {
+		if k.Effect == metadata.HasEffect {
+			table.WriteString(tableRow(asCode("<br>", formsOf(t, k.Name)...), defaultOf(k), changes[k.Update], asDescription(t, k.Name, k.Doc)))
+		}
+	}
+	return table.String()
+}
+
+// formsOf returns a broker key, its environment variable, and its flag if it has one.
+func formsOf(t *testing.T, key string) []string {
+	t.Helper()
+	variable := EnvironmentPrefix + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+	if got := environmentSettings([]string{variable + "=x"}); len(got) != 1 || got[0].Key != key {
+		t.Errorf("settings of the variable %s = %v, want %s", variable, got, key)
+	}
+	forms := []string{key, variable}
+	for _, alias := range slices.Sorted(maps.Keys(aliases)) {
+		if aliases[alias] == key && !strings.Contains(alias, ".") { // an alias with a dot is an older key of Kafka
+			forms = append(forms, "--"+alias)
+		}
+	}
+	return forms
+}
+
+// inheritingTable returns the table of the keys of topics or groups that have an effect.
+func inheritingTable(t *testing.T, keys []metadata.ConfigKey) string {
+	t.Helper()
+	var table strings.Builder
+	table.WriteString(tableHead("Key", "Default", "Broker key", "Meaning"))
+	for _, k := range keys {
+		if k.Effect != metadata.HasEffect {
+			continue
+		}
+		var synonyms []string
+		for _, s := range k.Synonyms {
+			synonyms = append(synonyms, s.Name)
+		}
+		table.WriteString(tableRow(asCode("", k.Name), defaultOf(k), asCode("<br>", synonyms...), asDescription(t, k.Name, k.Doc)))
+	}
+	return table.String()
+}
+
+func defaultOf(k metadata.ConfigKey) string {
+	if k.Unset || k.Default == "" {
+		return ""
+	}
+	if readable := amount.Readable(k.Name, k.Default); readable != "" {
+		return asCode("", k.Default) + " (" + readable + ")"
+	}
+	return asCode("", k.Default)
+}
+
+// ignoredList returns the keys without effect, as a list with one item for each reason.
+func ignoredList(t *testing.T, keys []metadata.ConfigKey) string {
+	t.Helper()
+	byReason := make(map[string][]string)
+	for _, k := range keys {
+		if k.Effect == metadata.NoEffect {
+			reason := asDescription(t, k.Name, k.Doc)
+			byReason[reason] = append(byReason[reason], k.Name)
+		}
+	}
+	var list strings.Builder
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		list.WriteString(wrapLines("- "+reason+" "+asCode(", ", byReason[reason]...), "  "))
+	}
+	return list.String()
+}
+
+// wrapLines breaks a text into lines of about 120 columns, and indents all lines but the first.
+func wrapLines(text, indent string) string {
+	var out strings.Builder
+	width := 0
+	for word := range strings.FieldsSeq(text) {
+		switch {
+		case width == 0:
+		case width+len(word) >= 120:
+			out.WriteString("\n" + indent)
+			width = len(indent)
+		default:
+			out.WriteByte(' ')
+		}
+		out.WriteString(word)
+		width += len(word) + 1
+	}
+	return out.String() + "\n"
+}
