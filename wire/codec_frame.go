@@ -17,115 +17,13 @@ const (
 	MaxProtocol = 1
 )
 
-// Kind is the type of a request. The answer has the same kind, or KindFailed.
-type Kind uint8
-
-// The kinds of requests from clients. The listener for clients rejects the kinds from 64 on, which only brokers use.
 const (
-	KindFailed           Kind = 0 // only in answers; the body is a Failure
-	KindGreeting         Kind = 1
-	KindPing             Kind = 2
-	KindProduce          Kind = 3
-	KindFetch            Kind = 4
-	KindListOffsets      Kind = 5
-	KindOffsetForEpoch   Kind = 6
-	KindDeleteRecords    Kind = 7
-	KindMetadata         Kind = 8
-	KindCreateTopics     Kind = 9
-	KindDeleteTopics     Kind = 10
-	KindCreatePartitions Kind = 11
-	KindDescribeConfigs  Kind = 12
-	KindAlterConfigs     Kind = 13
-	KindInitProducerID   Kind = 14
-	KindDescribeLogDirs  Kind = 15
-
-	KindDescribeCluster    Kind = 16
-	KindClusterHealth      Kind = 17
-	KindElectLeaders       Kind = 18
-	KindAlterReassignments Kind = 19
-	KindRemoveBroker       Kind = 20
-	KindGossipKeys         Kind = 21
-	KindRotateGossipKey    Kind = 22
-
-	KindConsumerHeartbeat Kind = 23
-	KindCommitOffsets     Kind = 24
-	KindFetchOffsets      Kind = 25
-	KindDeleteOffsets     Kind = 26
-	KindListGroups        Kind = 27
-	KindDescribeGroup     Kind = 28
-	KindDeleteGroup       Kind = 29
-	KindGroupHistory      Kind = 30
-	KindAppendTimes       Kind = 31
-	KindLeaveGroup        Kind = 32
-
-	KindFinishUpgrade Kind = 33
-
-	KindInitTransactions    Kind = 34 // InitProducerID with a transactional id
-	KindAddPartitions       Kind = 35
-	KindAddGroupOffsets     Kind = 36
-	KindEndTransaction      Kind = 37
-	KindDescribeTransaction Kind = 38
-	KindListTransactions    Kind = 39
-	KindWriteMarkers        Kind = 40
-	KindDescribeProducers   Kind = 41
-
-	KindDescribeUsers  Kind = 42
-	KindAlterUsers     Kind = 43
-	KindDescribeACLs   Kind = 44
-	KindCreateACLs     Kind = 45
-	KindDeleteACLs     Kind = 46
-	KindCheckAccess    Kind = 47
-	KindDescribeQuotas Kind = 48
-	KindAlterQuotas    Kind = 49
-
-	KindAuthenticate  Kind = 50
-	KindListClients   Kind = 51
-	KindClusterReport Kind = 52
-	KindExplain       Kind = 53
-	KindListActors    Kind = 54
-
-	KindDescribeShareOffsets Kind = 55
-	KindAlterShareOffsets    Kind = 56
-	KindDeleteShareOffsets   Kind = 57
-	KindShareProgress        Kind = 58
-	KindShareHeartbeat       Kind = 59
-	KindShareFetch           Kind = 60
-	KindShareAcknowledge     Kind = 61
-
-	MaxClientKind    Kind = 61       // largest kind of a client's request
-	frameHeadFields       = 4        // fields in the head of a frame
-	frameLengthBytes      = 4        // size of the length before a frame
-	firstFrameBytes       = 64 << 10 // longest first frame of a connection
-	minTrustedBytes       = 64 << 10 // initial value of FrameReader.trusted
-	trustGrowth           = 4        // largest factor by which a full buffer or list grows
+	frameHeadFields  = 4        // fields in the head of a frame
+	frameLengthBytes = 4        // size of the length before a frame
+	firstFrameBytes  = 64 << 10 // longest first frame of a connection
+	minTrustedBytes  = 64 << 10 // initial value of FrameReader.trusted
+	trustGrowth      = 4        // largest factor by which a full buffer or list grows
 )
-
-var kindNames = [MaxClientKind + 1]string{
-	"failed", "greeting", "ping", "produce", "fetch", "list_offsets", "offset_for_epoch", "delete_records",
-	"metadata", "create_topics", "delete_topics", "create_partitions", "describe_configs", "alter_configs",
-	"init_producer_id", "describe_log_dirs", "describe_cluster", "cluster_health", "elect_leaders",
-	"alter_reassignments", "remove_broker", "gossip_keys", "rotate_gossip_key",
-	"consumer_heartbeat", "commit_offsets", "fetch_offsets", "delete_offsets", "list_groups", "describe_group",
-	"delete_group", "group_history", "append_times", "leave_group", "finish_upgrade",
-	"init_transactions", "add_partitions", "add_group_offsets", "end_transaction", "describe_transaction",
-	"list_transactions", "write_markers", "describe_producers",
-	"describe_users", "alter_users", "describe_acls", "create_acls", "delete_acls", "check_access",
-	"describe_quotas", "alter_quotas",
-	"authenticate", "list_clients", "cluster_report", "explain", "list_actors",
-	"describe_share_offsets", "alter_share_offsets", "delete_share_offsets", "share_progress",
-	"share_heartbeat", "share_fetch", "share_acknowledge",
-}
-
-// String returns the name of the kind, for logs and metrics.
-func (k Kind) String() string {
-	if k <= MaxClientKind {
-		return kindNames[k]
-	}
-	if name, ok := peerKindNames[k]; ok {
-		return name
-	}
-	return "unknown"
-}
 
 // Frame is a decoded frame. A frame consists of its length, the msgpack array [correlation id, kind, payload length, body],
 // and the payload.

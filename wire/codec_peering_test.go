@@ -166,7 +166,7 @@ func TestParsePeerDistinguishesUnknownKindFromMalformedFrame(t *testing.T) {
 
 func TestPeerMessagesUseNoKindOfClients(t *testing.T) {
 	for kind := range Kind(math.MaxUint8) {
-		if m := newPeerMessage(kind, someSender); m != nil && (m.Kind() != kind || kind <= MaxClientKind) {
+		if m := newPeerMessage(kind, someSender); m != nil && (m.Kind() != kind || !kind.BetweenBrokers()) {
 			t.Errorf("newPeerMessage(%d) = %T of kind %d, want a message of kind %d, or nil if clients send this kind",
 				kind, m, m.Kind(), kind)
 		}

@@ -17,8 +17,8 @@ type PeerMessage interface {
 	Kind() Kind
 }
 
-// The kinds of messages between brokers. A number never gets another meaning. A broker counts and skips messages of unknown
-// kinds, so brokers of different versions can work together.
+// The kinds of messages between brokers, from 64 to 127. A number never gets another meaning. A broker counts and skips
+// messages of unknown kinds, so brokers of different versions can work together.
 const (
 	KindProbe    Kind = 64
 	KindPosition Kind = 65

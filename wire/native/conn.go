@@ -47,6 +47,7 @@ type conn struct {
 	arriving atomic.Bool
 
 	// Only the reader uses the following fields.
+	buffer   *wire.Buffer        // bytes of the present frame
 	claim    wire.Claim          // memory of the present frame
 	work     wire.Claim          // memory for the answer to the present request
 	listing  wire.Claim          // held while the reader builds an answer that lists every partition
@@ -185,36 +186,36 @@ func (c *conn) read(frames *wire.FrameReader) error {
 		if !c.admission.enter(n) {
 			return net.ErrClosed
 		}
-		buf, err := c.readFrame(frames, n)
-		if err != nil {
+		if c.buffer, err = c.readFrame(frames, n); err != nil {
 			c.admission.leave(n)
 			return err
 		}
 		c.s.metrics.ReceivedBytes.Add(float64(n))
-		frame, err := wire.ParseFrame(buf.Bytes)
+		frame, err := wire.ParseFrame(c.buffer.Bytes)
 		if err != nil {
-			c.done(buf)
+			c.done()
 			c.admission.leave(n)
 			return err
 		}
 		if !c.claimWork(&frame, n) {
-			c.done(buf)
+			c.done()
 			return net.ErrClosed
 		}
 		c.quota.Identify(c.s.backend.View().Quotas(), c.caller.Principal, c.clientID)
 		c.quota.Work()
-		c.handle(frame, buf, n)
+		c.handle(frame, n)
 		c.quota.Wait()
 		c.quota.CountWork()
-		c.done(buf)
+		c.done()
 		c.quota.Rest(c.drain, c.ctx.Done()) // meanwhile, the other goroutines of the connection continue
 	}
 	return nil
 }
 
 // done releases the memory of the present request, except the part that another goroutine has taken over.
-func (c *conn) done(buf *wire.Buffer) {
-	buf.Release()
+func (c *conn) done() {
+	c.buffer.Release()
+	c.buffer = nil
 	c.claim.Give()
 	c.work.Give()
 	c.listing.Give()
@@ -282,55 +283,30 @@ func (c *conn) refuseFrame(err error) error {
 // handle serves one request. It queues exactly one answer for each request, now or later. Once the writer has written
 // this answer, the request is no longer in flight. The caller of handle releases the buffer of the frame.
 // The parameter "admitted" is the number of bytes that admission control counts for the request.
-func (c *conn) handle(f wire.Frame, buf *wire.Buffer, admitted int) {
-	c.s.metrics.request(f.Kind)
+func (c *conn) handle(f wire.Frame, admitted int) {
+	r := &c.s.routes[f.Kind]
+	r.received.Inc()
 	if f.Kind != wire.KindProduce && admitted > c.s.cfg.MaxRequestBytes {
 		c.refuse(f, admitted, wire.Errorf(wire.MessageTooLarge, "the %s request has %d bytes, at most %d are allowed",
 			f.Kind, admitted, c.s.cfg.MaxRequestBytes))
 		return
 	}
-	if f.Kind == wire.KindAuthenticate {
-		c.renewLogin(f, admitted)
-		return
-	}
-	if c.login != nil && c.login.Expired() {
+	if f.Kind != wire.KindAuthenticate && c.login != nil && c.login.Expired() {
 		c.refuse(f, admitted, wire.Errorf(wire.SASLAuthenticationFailed, "%v", sasl.ErrExpired))
 		c.close()
 		return
 	}
-	action := actionOf(f.Kind)
-	if action == nil {
-		c.refuse(f, admitted, wire.Errorf(wire.InvalidRequest, "requests of kind %d are not supported: update the broker", f.Kind))
-		return
-	}
-	if action.OnlyCluster() {
+	if r.action.OnlyCluster() {
 		if err := c.client(f.Kind).CheckCluster(); err != nil {
 			c.refuse(f, admitted, err)
 			return
 		}
 	}
-	switch f.Kind {
-	case wire.KindProduce:
-		c.produce(f, buf, admitted)
-	case wire.KindFetch:
-		c.fetch(f, admitted)
-	case wire.KindShareFetch:
-		c.shareFetch(f, admitted)
-	case wire.KindListOffsets:
-		c.listOffsets(f, admitted)
-	case wire.KindOffsetForEpoch:
-		c.offsetForEpoch(f, admitted)
-	case wire.KindMetadata:
-		c.metadata(f, admitted)
-	case wire.KindPing:
-		c.answer(f.Correlation, admitted, wire.KindPing, &wire.Empty{})
-	case wire.KindDescribeConfigs:
-		c.describeConfigs(f, admitted)
-	case wire.KindDescribeLogDirs:
-		c.answer(f.Correlation, admitted, f.Kind, &wire.DescribeLogDirsReply{Dirs: c.s.backend.LogDirs()})
-	default:
-		c.call(f, admitted)
-	}
+	r.serve(c, f, admitted)
+}
+
+func (c *conn) ping(f wire.Frame, admitted int) {
+	c.answer(f.Correlation, admitted, wire.KindPing, &wire.Empty{})
 }
 
 // answer encodes an answer and queues it. Admission control counts the bytes of the answer like those of the request. So the

@@ -19,9 +19,13 @@
 // answer with a Kafka error code and a message. If the head of a frame is malformed, the listener closes the connection, since
 // the correlation id for an answer is unknown.
 //
-// The listener checks the permissions of a client before it looks up any name in the request. permissions.go lists the
-// permissions that each kind of request needs.
+// One table in requests.go has a row for each kind of request: its kind, name, permissions and handler. The listener
+// checks the permissions of a client before it looks up any name in the request.
 //
-// Start reading in server.go, then conn.go. backend.go has the interfaces to the broker, and errors.go converts the broker's
-// errors for clients.
+// Requests have the kinds 2 to 63 and 128 to 254. The kinds 64 to 127 are for messages between brokers, and the listener
+// refuses them like all other kinds without a row. A new feature gets a native request only if the command line or the
+// Go client needs it. The comment on the table says how to add one.
+//
+// Start reading in server.go, then conn.go and requests.go. calls.go runs the requests that wait, backend.go has the
+// interfaces to the broker, and errors.go converts the broker's errors for clients.
 package native

@@ -1,10 +1,6 @@
 package native
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/troupe-mq/troupe/wire"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // Metrics are the metrics of the listener. A nil field is replaced by a metric that is not registered.
 type Metrics struct {
@@ -14,8 +10,6 @@ type Metrics struct {
 	Broken        prometheus.Counter     // troupe_native_broken_connections_total: closed because of an error
 	ReceivedBytes prometheus.Counter     // troupe_native_received_bytes_total
 	SentBytes     prometheus.Counter     // troupe_native_sent_bytes_total
-
-	byKind [wire.MaxClientKind + 2]prometheus.Counter // Requests by kind; the last one is for unknown kinds
 }
 
 func (m Metrics) complete() Metrics {
@@ -33,10 +27,5 @@ func (m Metrics) complete() Metrics {
 			*c = prometheus.NewCounter(prometheus.CounterOpts{Name: "unregistered"})
 		}
 	}
-	for k := range m.byKind {
-		m.byKind[k] = m.Requests.WithLabelValues(wire.Kind(k).String())
-	}
 	return m
 }
-
-func (m *Metrics) request(k wire.Kind) { m.byKind[min(k, wire.MaxClientKind+1)].Inc() }

@@ -57,6 +57,13 @@ func (c *conn) offsetForEpoch(f wire.Frame, admitted int) {
 	c.answer(f.Correlation, admitted, wire.KindOffsetForEpoch, ends)
 }
 
+func (c *call) appendTimes(ctx context.Context, req *wire.AppendTimesRequest) wire.Message {
+	return &wire.AppendTimesReply{Partitions: rights.EachTopic(c.client, req.Partitions,
+		func(q *wire.AppendTimeQuery) wire.TopicID { return q.Topic },
+		func(allowed []wire.AppendTimeQuery) []wire.AppendTime { return c.forwarder.AppendTimes(ctx, allowed) },
+		func(err error) wire.AppendTime { return wire.AppendTime{Err: err} })}
+}
+
 // each returns the result of find for each element of a list.
 func each[Q, R any](all []Q, find func(*Q) R) []R {
 	found := make([]R, len(all))

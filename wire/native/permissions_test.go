@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/native"
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
 	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights/rightstest"
@@ -240,7 +241,7 @@ func TestEveryRequestNeedsExactlyItsPermissions(t *testing.T) {
 	b := &guarded{Broker: nativetest.New()}
 	requests := guardedRequests(b.CreateTopic("t", 1))
 	p := overTCP(t, b).greet()
-	for kind := wire.KindPing; kind <= wire.MaxClientKind; kind++ {
+	for _, kind := range native.RequestKinds() {
 		r, known := requests[kind]
 		if !known {
 			t.Errorf("rights for %s are missing in this test", kind)

@@ -35,7 +35,7 @@ func (p *produceCall) ProduceDone(_ int, reply wire.ProduceReply) {
 	p.conn.out.put(a)
 }
 
-func (c *conn) produce(f wire.Frame, buf *wire.Buffer, admitted int) {
+func (c *conn) produce(f wire.Frame, admitted int) {
 	req := &c.request
 	if err := wire.Parse(f.Body, req); err != nil {
 		c.refuse(f, admitted, err)
@@ -54,7 +54,7 @@ func (c *conn) produce(f wire.Frame, buf *wire.Buffer, admitted int) {
 		return
 	}
 	if call.Batches != nil && &call.Batches[0] == &f.Payload[0] {
-		call.Buffer = buf.Retain() // the batch is still in the frame; a recompressed batch has its own memory
+		call.Buffer = c.buffer.Retain() // the batch is still in the frame; a recompressed batch has its own memory
 	}
 	c.quota.Use(throttle.Produced, float64(admitted))
 	c.quota.Wait()

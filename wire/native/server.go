@@ -96,6 +96,7 @@ type Server struct {
 	forwarder Forwarder
 	log       *slog.Logger
 	metrics   Metrics
+	routes    *routes
 	now       func() time.Time
 	listing   wire.Listing
 	logged    wire.LogLimit // limits the log lines that clients can cause
@@ -111,9 +112,10 @@ func New(cfg Config, backend Backend, forwarder Forwarder, log *slog.Logger, met
 	if cfg.Usage == nil {
 		cfg.Usage = throttle.New(throttle.DefaultConfig(), log, throttle.NewMetrics(nil), now)
 	}
+	metrics = metrics.complete()
 	return &Server{
-		cfg: cfg, backend: backend, forwarder: forwarder, log: log, metrics: metrics.complete(), now: now,
-		conns: make(map[*conn]struct{}),
+		cfg: cfg, backend: backend, forwarder: forwarder, log: log, metrics: metrics, now: now,
+		routes: newRoutes(requests, metrics.Requests), conns: make(map[*conn]struct{}),
 	}
 }
 

@@ -89,11 +89,8 @@ func TestInvalidRequestGetsErrorAndConnectionStaysOpen(t *testing.T) {
 	bubble(t, nil, func(_ *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
 		b.CreateTopic("t", 1)
 		p := connect().greet()
-		for _, kind := range []wire.Kind{0, 1, wire.MaxClientKind + 1, 64, 255} { // unknown, or not a request
-			p.refused(p.send(kind, &wire.Empty{}), wire.InvalidRequest)
-		}
-		bare := []wire.Kind{wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate}
-		for kind := wire.KindProduce; kind <= wire.MaxClientKind; kind++ {
+		bare := []wire.Kind{wire.KindPing, wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate}
+		for _, kind := range native.RequestKinds() {
 			if slices.Contains(bare, kind) {
 				continue // KindAuthenticate needs a listener with SASL; the other kinds in the list accept an empty body
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
 
@@ -129,17 +128,18 @@ func (s *shareFetching) answer(correlation uint32, admitted int) {
 	c.out.put(answer{admitted: admitted, frame: frame, bytes: cap(frame)})
 }
 
-// shareAcknowledge returns the function that carries out a ShareAcknowledge.
-func (c *conn) shareAcknowledge(f wire.Frame, client rights.Client) (func(context.Context) wire.Message, error) {
-	req := new(wire.ShareAcknowledge)
-	return func(ctx context.Context) wire.Message {
-		err := client.CheckGroup(req.Group)
-		if err == nil {
-			err = client.CheckTopicID(req.Topic)
-		}
-		if err == nil {
-			err = c.s.backend.ShareAcknowledge(req)(ctx)
-		}
-		return orFailure(&wire.Empty{}, err)
-	}, wire.Parse(f.Body, req)
+func (c *call) shareAcknowledge(ctx context.Context, req *wire.ShareAcknowledge) wire.Message {
+	err := c.client.CheckGroup(req.Group)
+	if err == nil {
+		err = c.client.CheckTopicID(req.Topic)
+	}
+	if err == nil {
+		err = c.backend.ShareAcknowledge(req)(ctx)
+	}
+	return orFailure(&wire.Empty{}, err)
+}
+
+func (c *call) shareProgress(ctx context.Context, req *wire.ShareProgressRequest) wire.Message {
+	partitions, err := c.client.ShareProgress(ctx, req.Group, c.forwarder.ShareProgress)
+	return orFailure(&wire.ShareProgress{Partitions: partitions}, err)
 }

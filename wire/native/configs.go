@@ -1,6 +1,8 @@
 package native
 
 import (
+	"context"
+
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -25,4 +27,8 @@ func (c *conn) describeConfigs(f wire.Frame, admitted int) {
 		reply.Resources[i] = wire.DescribedConfigs{Err: c.clientError(f.Kind, err), Entries: entries}
 	}
 	c.answer(f.Correlation, admitted, wire.KindDescribeConfigs, &reply)
+}
+
+func (c *call) alterConfigs(ctx context.Context, req *wire.AlterConfigsRequest) wire.Message {
+	return &wire.ErrorsReply{Errors: c.client.AlterConfigs(ctx, req.Changes, req.ValidateOnly, c.backend.AlterConfigs)}
 }
