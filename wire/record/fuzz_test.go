@@ -3,7 +3,6 @@ package record
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -121,31 +120,11 @@ func FuzzIterate(f *testing.F) {
 	})
 }
 
-func FuzzScan(f *testing.F) {
+func FuzzFind(f *testing.F) {
 	for _, b := range seeds(f) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, verify := range []bool{false, true} {
-			next := int64(0)
-			end, err := Scan(bytes.NewReader(b), 0, int64(len(b)), verify, func(at int64, h Header) error {
-				if at != next {
-					t.Fatalf("position of a batch = %d, want %d, the end of the batch before it", at, next)
-				}
-				next += int64(h.Size())
-				if verify && !VerifyCRC(b[at:next]) {
-					t.Fatalf("Scan returned the batch at %d, whose checksum is wrong, want an error", at)
-				}
-				return nil
-			})
-			if end != next || (err == nil) != (end == int64(len(b))) {
-				t.Fatalf("Scan of %d bytes = %d, %v; want %d, the end of the last valid batch, and an error only if bytes follow it", len(b), end, err, next)
-			}
-			var bad *ScanError
-			if err != nil && (!errors.As(err, &bad) || bad.Position != end) {
-				t.Fatalf("Scan = %d, %v; want a ScanError with the same position", end, err)
-			}
-		}
 		if at, h, found, err := Find(bytes.NewReader(b), 0, int64(len(b)), func(Header) bool { return true }); err != nil ||
 			found && !VerifyCRC(b[at:at+int64(h.Size())]) {
 			t.Fatalf("Find = %+v at %d, %v; want no error, and a batch only with a valid checksum", h, at, err)

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -144,25 +143,6 @@ func BenchmarkBuilder(b *testing.B) {
 				builder.Finish(wire.NoProducer, -1, -1)
 			}
 			perRecord(b, 600)
-		})
-	}
-}
-
-// BenchmarkScan measures how fast a recovery reads a segment.
-func BenchmarkScan(b *testing.B) {
-	batch, _ := benchBatch(None, 16<<10, 100)
-	file := bytes.Repeat(batch, 256)
-	for _, verify := range []bool{false, true} {
-		b.Run(fmt.Sprintf("verify=%t", verify), func(b *testing.B) {
-			b.SetBytes(int64(len(file)))
-			b.ReportAllocs()
-			r := bytes.NewReader(file)
-			for b.Loop() {
-				end, err := Scan(r, 0, int64(len(file)), verify, func(int64, Header) error { return nil })
-				if err != nil || end != int64(len(file)) {
-					b.Fatal(end, err)
-				}
-			}
 		})
 	}
 }
