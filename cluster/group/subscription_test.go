@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
 
 // cluster is a metadata image for tests. Topics whose names begin with "__" are internal.
 type cluster struct {
-	wire.Unsecured
+	rightstest.Unsecured
 
 	names  []string
 	topics map[string]wire.Topic

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
 
 // fakeBroker is a Source with the values that a test sets.
@@ -150,7 +151,7 @@ func (b *fakeBroker) Observe(context.Context) *wire.ClusterReport {
 
 // fakeView is the metadata of a cluster. All partitions have the same state.
 type fakeView struct {
-	wire.Unsecured
+	rightstest.Unsecured
 
 	topics    []wire.Topic
 	partition wire.Partition

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
 
 // image is a metadata image of the cluster. Each broker receives it after a delay of its own.
 type image struct {
-	wire.Unsecured
+	rightstest.Unsecured
 
 	version int
 	topics  []wire.Topic // sorted by name

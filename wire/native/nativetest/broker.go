@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
 
 // Broker is a native.Backend and a native.Forwarder.
@@ -30,7 +31,7 @@ type Broker struct {
 // cluster is the state that all brokers of one test share. So a record that one broker appends is immediately on all
 // brokers.
 type cluster struct {
-	wire.Unsecured
+	rightstest.Unsecured
 
 	id string // cluster id; set before the broker serves clients
 

@@ -1,5 +1,5 @@
 // Package rightstest has ACLs that allow single operations. With them, the tests of the Kafka listener and of the native
-// listener find out which permissions a request needs.
+// listener find out which permissions a request needs. Unsecured is for tests and simulations without any ACLs.
 package rightstest
 
 import (
