@@ -14,5 +14,6 @@ func DiskAdvice(broker BrokerID, trouble string) string {
 	case strings.Contains(trouble, " is full: "):
 		return fmt.Sprintf("free space on the disk of broker %d, or enlarge the disk", broker)
 	}
-	return fmt.Sprintf("repair or mount the disk of broker %d, and restart the broker; if the disk is lost permanently, replace the log directory: troupe cluster replace-directory --help", broker)
+	return fmt.Sprintf("repair or mount the disk of broker %d, and restart the broker; "+
+		"if the disk is lost permanently, replace the log directory: troupe cluster replace-directory --help", broker)
 }

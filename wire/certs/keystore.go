@@ -118,7 +118,8 @@ func parsePKCS12(content []byte, s *Store, trusted bool) (entries, error) {
 	case err != nil:
 		return entries{}, fmt.Errorf("the PKCS #12 store cannot be read: %w", err)
 	case trusted && len(issuers) > 0:
-		return entries{}, errors.New("this store has a private key, so it is a key store and not a trust store; name a store that has only the certificates of the authorities")
+		return entries{}, errors.New("this store has a private key, so it is a key store and not a trust store; " +
+			"name a store that has only the certificates of the authorities")
 	}
 	found := entries{certificates: append([]*x509.Certificate{certificate}, issuers...)}
 	signer, ok := key.(crypto.Signer)

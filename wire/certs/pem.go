@@ -45,7 +45,8 @@ func parsePEM(content []byte, s *Store, trusted bool) (entries, error) {
 			continue // skip keys in a trust store, and other blocks, such as EC PARAMETERS
 		}
 		if strings.Contains(body, "Proc-Type") {
-			return entries{}, errors.New("the private key is encrypted in an old way that is not safe; encrypt it again: openssl pkcs8 -topk8 -in old.key -out new.key")
+			return entries{}, errors.New("the private key is encrypted in an old way that is not safe; " +
+				"encrypt it again: openssl pkcs8 -topk8 -in old.key -out new.key")
 		}
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(lineBreaks.Replace(body)), ""))
 		if err != nil {

@@ -93,7 +93,8 @@ func unmarshal(der []byte, into any) error {
 }
 
 func unsupported(algorithm string) error {
-	return fmt.Errorf("the private key is encrypted in a way that is not supported (%s); encrypt it again: openssl pkcs8 -topk8 -v2 aes-256-cbc -in old.key -out new.key", algorithm)
+	return fmt.Errorf("the private key is encrypted in a way that is not supported (%s); "+
+		"encrypt it again: openssl pkcs8 -topk8 -v2 aes-256-cbc -in old.key -out new.key", algorithm)
 }
 
 func checkIterations(n int) error {
@@ -113,7 +114,10 @@ func decryptPBES2(key encryptedKey, password string) ([]byte, error) {
 	if function := scheme.KeyDerivation.Algorithm.String(); function != "1.2.840.113549.1.5.12" {
 		return nil, unsupported(function)
 	}
-	if err := errors.Join(unmarshal(scheme.KeyDerivation.Parameters.FullBytes, &derivation), unmarshal(scheme.Encryption.Parameters.FullBytes, &iv)); err != nil {
+	if err := errors.Join(
+		unmarshal(scheme.KeyDerivation.Parameters.FullBytes, &derivation),
+		unmarshal(scheme.Encryption.Parameters.FullBytes, &iv),
+	); err != nil {
 		return nil, err
 	}
 	newHash, known := pbkdf2Hashes[derivation.Hash.Algorithm.String()]

@@ -128,7 +128,9 @@ func setting(settings map[string]string, key string) string { return strings.Tri
 
 func parse(settings map[string]string) (Config, error) {
 	if class := setting(settings, keyEngineFactory); class != "" {
-		return Config{}, fmt.Errorf("%s: Troupe cannot run the Java class %s; remove this setting, and set %s to the certificate files instead", keyEngineFactory, class, keyStoreLocation)
+		return Config{}, fmt.Errorf("%s: Troupe cannot run the Java class %s; "+
+			"remove this setting, and set %s to the certificate files instead",
+			keyEngineFactory, class, keyStoreLocation)
 	}
 	var cfg Config
 	var err error
@@ -150,7 +152,8 @@ func parse(settings map[string]string) (Config, error) {
 func parseKeyStore(settings map[string]string) (Store, error) {
 	location, key, chain := setting(settings, keyStoreLocation), setting(settings, keyStoreKey), setting(settings, keyStoreChain)
 	store := Store{
-		Password: Password{keyStorePassword, wire.NewSecret(settings[keyStorePassword])}, KeyPassword: Password{keyPassword, wire.NewSecret(settings[keyPassword])},
+		Password:    Password{keyStorePassword, wire.NewSecret(settings[keyStorePassword])},
+		KeyPassword: Password{keyPassword, wire.NewSecret(settings[keyPassword])},
 	}
 	switch {
 	case location != "" && key+chain != "":
@@ -260,7 +263,8 @@ func (c *Config) setCipherSuites(names []string) error {
 		highest = tls.VersionTLS12
 	}
 	if lowest > highest {
-		return fmt.Errorf("%s: none of these cipher suites is supported with the protocols of %s; supported are %s", keyCipherSuites, keyProtocols, strings.Join(known, ", "))
+		return fmt.Errorf("%s: none of these cipher suites is supported with the protocols of %s; supported are %s",
+			keyCipherSuites, keyProtocols, strings.Join(known, ", "))
 	}
 	c.MinVersion, c.MaxVersion = lowest, highest
 	return nil

@@ -102,7 +102,8 @@ func (s *Store) parseContent(content []byte, trusted bool) (entries, error) {
 	case bytes.HasPrefix(content, magicJKS):
 		return parseJKS(content, s, trusted)
 	case bytes.HasPrefix(content, magicJCEKS):
-		return entries{}, errors.New("a store of type JCEKS is not supported; convert it: keytool -importkeystore -srcstoretype JCEKS -srckeystore old -deststoretype PKCS12 -destkeystore new.p12")
+		return entries{}, errors.New("a store of type JCEKS is not supported; convert it: " +
+			"keytool -importkeystore -srcstoretype JCEKS -srckeystore old -deststoretype PKCS12 -destkeystore new.p12")
 	case content[0] != 0x30: // both PKCS #12 and certificates in DER are ASN.1 sequences
 		return entries{}, errors.New("this is not a store of certificates; name a file in PEM, PKCS #12 or JKS")
 	}
@@ -124,7 +125,8 @@ func (s *Store) parseKeyStore(contents [][]byte) (*tls.Certificate, error) {
 	case len(found.keys) == 0 && len(found.certificates)+found.authorities == 0:
 		return nil, fmt.Errorf("%s: there is neither a private key nor a certificate", s.place())
 	case len(found.keys) == 0:
-		return nil, fmt.Errorf("%s: there are certificates, but no private key, as in a trust store; name a key store, which also has the private key", s.place())
+		return nil, fmt.Errorf("%s: there are certificates, but no private key, as in a trust store; "+
+			"name a key store, which also has the private key", s.place())
 	case len(found.certificates) == 0:
 		return nil, fmt.Errorf("%s: there is a private key, but no certificate; add the certificate of this key, and those of its authorities", s.place())
 	}

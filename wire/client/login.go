@@ -63,7 +63,8 @@ func (l Login) choose(offered []string, encrypted bool) (sasl.Login, error) {
 	if !encrypted {
 		hint = "; without TLS, the client uses only SCRAM"
 	}
-	return sasl.Login{}, wire.Errorf(wire.UnsupportedSASLMechanism, "the client can use none of the mechanisms that the broker offers: %s%s", strings.Join(offered, ", "), hint)
+	return sasl.Login{}, wire.Errorf(wire.UnsupportedSASLMechanism,
+		"the client can use none of the mechanisms that the broker offers: %s%s", strings.Join(offered, ", "), hint)
 }
 
 // isLoginError reports whether an error says that the client cannot authenticate. Another attempt would fail, too.
@@ -98,7 +99,8 @@ func (c *conn) logIn(ctx context.Context, frames *wire.FrameReader) (lifetime ti
 	defer frames.Limit(maxAnswerBytes) // until the client has authenticated, the limit is 64 KiB
 	if len(c.welcome.Mechanisms) == 0 {
 		if len(c.cfg.Login.mechanisms) > 0 {
-			return 0, wire.Errorf(wire.IllegalSASLState, "this listener has no authentication: connect to another one, or remove Login from the client's configuration")
+			return 0, wire.Errorf(wire.IllegalSASLState,
+				"this listener has no authentication: connect to another one, or remove Login from the client's configuration")
 		}
 		return 0, nil
 	}

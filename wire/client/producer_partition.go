@@ -277,7 +277,8 @@ func (pp *producerPartition) send(b *batch, at time.Time) bool {
 		pp.queue = pp.queue[1:]
 		pp.inFlight = append(pp.inFlight, b)
 		b.answered = true
-		pp.handleResult(b, Offset(-1), wire.Errorf(wire.MessageTooLarge, "the batch has %d bytes, and the broker accepts %d in a frame", len(b.data), c.welcome.MaxFrame))
+		pp.handleResult(b, Offset(-1), wire.Errorf(wire.MessageTooLarge,
+			"the batch has %d bytes, and the broker accepts %d in a frame", len(b.data), c.welcome.MaxFrame))
 		pp.advance()
 		return !pp.recovering
 	}

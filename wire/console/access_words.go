@@ -179,7 +179,9 @@ func (w *limitWord) parse(text string) (float64, error) {
 // clientsWithLimit describes the clients that a quota applies to, as in "user alice, every other client id".
 func clientsWithLimit(entity wire.QuotaEntity) string {
 	words := map[wire.QuotaEntityType][2]string{
-		wire.QuotaUser: {"user ", "every other user"}, wire.QuotaClientID: {"client id ", "every other client id"}, wire.QuotaIP: {"address ", "every other address"},
+		wire.QuotaUser:     {"user ", "every other user"},
+		wire.QuotaClientID: {"client id ", "every other client id"},
+		wire.QuotaIP:       {"address ", "every other address"},
 	}
 	var parts []string
 	for _, part := range slices.Backward(entity) { // in reverse order, so that the user comes before the client id

@@ -44,7 +44,9 @@ func (c *Console) serveKill(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("more than one value")
 	}
 	if err != nil {
-		writeText(w, http.StatusBadRequest, `want {"actor": ACTOR, "how": "panic" or "stop"}, where ACTOR is "controller", "replica/<topic>/<partition>", "group/<group id>" or "transaction/<transactional id>": `+err.Error())
+		writeText(w, http.StatusBadRequest, `want {"actor": ACTOR, "how": "panic" or "stop"}, `+
+			`where ACTOR is "controller", "replica/<topic>/<partition>", "group/<group id>" or "transaction/<transactional id>": `+
+			err.Error())
 		return
 	}
 	switch err := c.config.Kill(request.Actor, request.How); {

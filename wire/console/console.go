@@ -350,7 +350,8 @@ func writeText(w http.ResponseWriter, status int, text string) {
 }
 
 // contentPolicy lets pages load only files of this server.
-const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 // safely adds headers that forbid browsers to run scripts of other sites, guess content types, show the page in a
 // frame, or cache it.
@@ -376,7 +377,9 @@ func onlyLocalNames(next http.Handler) http.Handler {
 		}
 		_, err := netip.ParseAddr(strings.Trim(host, "[]"))
 		if err != nil && host != "localhost" && !strings.HasSuffix(host, ".localhost") {
-			http.Error(w, "this server accepts only localhost or an IP address as its host name; to use another name, start the broker with --admin and an address that is not loopback", http.StatusMisdirectedRequest)
+			http.Error(w, "this server accepts only localhost or an IP address as its host name; "+
+				"to use another name, start the broker with --admin and an address that is not loopback",
+				http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

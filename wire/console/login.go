@@ -36,7 +36,8 @@ func (c *Console) guard(action *rights.Action, next http.Handler) http.Handler {
 			visitor := c.client(r, action)
 			if err := c.checkShared(); err != nil && r.Method != http.MethodGet && r.Method != http.MethodHead {
 				visitor.Refused(wire.ClusterResource)
-				c.render(w, http.StatusForbidden, "refused.html", refusedPage{frame: frame{Title: "No permission · Troupe", Locked: true}, Why: wire.Sentence(err)})
+				page := refusedPage{frame: frame{Title: "No permission · Troupe", Locked: true}, Why: wire.Sentence(err)}
+				c.render(w, http.StatusForbidden, "refused.html", page)
 				return
 			}
 			if view != nil {
@@ -76,7 +77,9 @@ func (c *Console) isOpen(view wire.View) bool {
 }
 
 var errShared = wire.Errorf(wire.ClusterAuthorizationFailed,
-	"any program in the network can use this port without a login, so it shows neither records nor users, and changes nothing: use it on the broker's machine with --admin 127.0.0.1:9644, or set up users and an authorizer, for example with \"troupe cluster secure\"")
+	"any program in the network can use this port without a login, so it shows neither records nor users, "+
+		"and changes nothing: use it on the broker's machine with --admin 127.0.0.1:9644, "+
+		"or set up users and an authorizer, for example with \"troupe cluster secure\"")
 
 // checkShared returns an error if any program in the network can use this port without a login. Many operators open the port so
 // that Prometheus can read the metrics from another machine. Such a port shows no records or users, and changes nothing.
@@ -119,7 +122,9 @@ func (c *Console) identify(r *http.Request, view wire.View) (wire.Principal, err
 }
 
 // errClearText refuses a password that any program in the network can read.
-var errClearText = errors.New("this port is not encrypted, so it accepts no passwords: start the broker with --admin https://host:port and ssl.keystore.location, or use the port on the broker's machine with --admin 127.0.0.1:9644")
+var errClearText = errors.New("this port is not encrypted, so it accepts no passwords: " +
+	"start the broker with --admin https://host:port and ssl.keystore.location, " +
+	"or use the port on the broker's machine with --admin 127.0.0.1:9644")
 
 // checkPassword returns the principal of a user. The error is a *sasl.Refusal if the password is wrong.
 func (c *Console) checkPassword(r *http.Request, user, password string) (wire.Principal, error) {

@@ -135,7 +135,10 @@ func (c *Console) renderAccess(w http.ResponseWriter, r *http.Request, err error
 	frame, security := c.accessFrame(r, "Access", accessPath, rights.DescribeACLs, rights.CreateACLs, err)
 	query := r.URL.Query()
 	page := accessPage{accessFrame: frame, Filter: query.Get("filter"), New: r.PostForm.Get("name")}
-	page.Asked = question{User: query.Get("user"), Right: query.Get("right"), Name: strings.TrimSpace(query.Get("resource")), Host: strings.TrimSpace(query.Get("host"))}
+	page.Asked = question{
+		User: query.Get("user"), Right: query.Get("right"),
+		Name: strings.TrimSpace(query.Get("resource")), Host: strings.TrimSpace(query.Get("host")),
+	}
 	if security != nil {
 		page.Asked.ask(security)
 		acls := make(map[string][]wire.ACL)
@@ -213,7 +216,10 @@ func (q *question) parse() (*wire.CheckAccess, error) {
 	}
 	acl.Operation, acl.Permission, acl.Host = asked.Operation, wire.PermissionAllow, host
 	q.User, q.Does = user, permissionsOf([]wire.ACL{acl}, false)[0]
-	return &wire.CheckAccess{Principal: wire.UserPrincipal(user), Host: strings.Trim(host, "*"), Operation: asked.Operation, Resource: wire.Resource{Type: asked.On, Name: acl.Name}}, nil
+	return &wire.CheckAccess{
+		Principal: wire.UserPrincipal(user), Host: strings.Trim(host, "*"),
+		Operation: asked.Operation, Resource: wire.Resource{Type: asked.On, Name: acl.Name},
+	}, nil
 }
 
 // userPage shows a user, with forms that change the password and the permissions.

@@ -106,9 +106,11 @@ func (c *Console) findRecord(r *http.Request, name, partition, offset string, li
 	case browsed.Err != nil:
 		return row, 0, c.unread(&topic, row.Partition, browsed.Err)
 	case row.Offset >= browsed.HighWatermark:
-		err = wire.Errorf(wire.UnknownTopicOrPartition, "the partition has no record at offset %d yet: it ends before offset %d", row.Offset, browsed.HighWatermark)
+		err = wire.Errorf(wire.UnknownTopicOrPartition,
+			"the partition has no record at offset %d yet: it ends before offset %d", row.Offset, browsed.HighWatermark)
 	case row.Offset < browsed.LogStartOffset:
-		err = wire.Errorf(wire.UnknownTopicOrPartition, "the record at offset %d has been deleted: the partition begins at offset %d", row.Offset, browsed.LogStartOffset)
+		err = wire.Errorf(wire.UnknownTopicOrPartition,
+			"the record at offset %d has been deleted: the partition begins at offset %d", row.Offset, browsed.LogStartOffset)
 	case len(browsed.Records) == 0 || browsed.Records[0].Offset != row.Offset:
 		err = wire.Errorf(wire.UnknownTopicOrPartition, "there is no record at offset %d any more: compaction has removed it", row.Offset)
 	default:

@@ -133,7 +133,8 @@ func foundRecords(r *http.Request, topics Topics, topic *wire.Topic, q recordsQu
 		if p.Err != nil {
 			text := []byte(problem(p.Err))
 			p.Records = []wire.BrowsedRecord{{
-				Offset: places[i].From, Timestamp: -1, State: wire.RecordUnreadable, Producer: wire.NoProducer, KeyBytes: -1, Value: text, ValueBytes: int32(len(text)),
+				Offset: places[i].From, Timestamp: -1, State: wire.RecordUnreadable, Producer: wire.NoProducer,
+				KeyBytes: -1, Value: text, ValueBytes: int32(len(text)),
 			}}
 		}
 		for _, rec := range p.Records { // empty if retention or compaction has removed the record
@@ -173,7 +174,9 @@ func (p *recordsPage) firstIsNewest(r *http.Request, topics Topics) bool {
 	var ends []wire.Offset // for each query, the end of the range that the search has not covered yet
 	for _, left := range p.Next {
 		if left.Partition != first.Partition { // within a partition, the search finds the newest record first
-			queries = append(queries, wire.ListOffsets{Topic: p.Topic.ID, Partition: left.Partition, CurrentEpoch: wire.NoEpoch, Timestamp: first.Timestamp + 1})
+			queries = append(queries, wire.ListOffsets{
+				Topic: p.Topic.ID, Partition: left.Partition, CurrentEpoch: wire.NoEpoch, Timestamp: first.Timestamp + 1,
+			})
 			ends = append(ends, left.Before)
 		}
 	}

@@ -85,7 +85,10 @@ func (c *Console) createTopic(w http.ResponseWriter, r *http.Request) {
 	if !c.readForm(w, r) {
 		return
 	}
-	form := newTopic{Name: strings.TrimSpace(r.PostForm.Get("name")), Partitions: r.PostForm.Get("partitions"), Replicas: r.PostForm.Get("replicas"), Configs: r.PostForm.Get("configs")}
+	form := newTopic{
+		Name: strings.TrimSpace(r.PostForm.Get("name")), Partitions: r.PostForm.Get("partitions"),
+		Replicas: r.PostForm.Get("replicas"), Configs: r.PostForm.Get("configs"),
+	}
 	asked, err := form.parse()
 	topics := c.source.Topics()
 	if topics == nil {
@@ -115,7 +118,8 @@ func (f *newTopic) parse() (wire.NewTopic, error) {
 	if text := strings.TrimSpace(f.Replicas); text != "" {
 		n, err := strconv.ParseInt(text, 10, 16)
 		if err != nil || n < 1 {
-			return topic, wire.Errorf(wire.InvalidReplicationFactor, "the number of replicas is %.50q: want a number from 1 on, or nothing for the default", text)
+			return topic, wire.Errorf(wire.InvalidReplicationFactor,
+				"the number of replicas is %.50q: want a number from 1 on, or nothing for the default", text)
 		}
 		topic.ReplicationFactor = int16(n)
 	}

@@ -138,7 +138,10 @@ func (q recordsQuery) keys() [][]byte {
 }
 
 // timeFormats are the formats in which users can type a time. A time without a zone is in UTC.
-var timeFormats = []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05.000", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", "2006-01-02"}
+var timeFormats = []string{
+	time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05.000", "2006-01-02 15:04:05",
+	"2006-01-02T15:04", "2006-01-02 15:04", "2006-01-02",
+}
 
 // parseTime reads a time, a time of today such as 15:04, or an age such as 10m or 7 days.
 func parseTime(text string, now time.Time) (time.Time, error) {

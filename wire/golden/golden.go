@@ -39,7 +39,9 @@ func Check(t *testing.T, file string, encoded map[string][]byte) {
 	for line := range strings.Lines(string(b)) {
 		name, want, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
 		if got[name] != want {
-			t.Errorf("%s is encoded as\n%s\nbut other versions encode it as\n%s\nonly new fields at the end are allowed: if there is no other change, run the test with -update-golden", name, got[name], want)
+			t.Errorf("%s is encoded as\n%s\nbut other versions encode it as\n%s\n"+
+				"only new fields at the end are allowed: if there is no other change, run the test with -update-golden",
+				name, got[name], want)
 		}
 		delete(got, name)
 	}

@@ -18,8 +18,9 @@ var alterUserScramCredentialsShape = shape{
 }
 
 // errSaltedPassword is the error for a salted password that arrives over the network without encryption.
-var errSaltedPassword = wire.Errorf(wire.UnacceptableCredential, "this connection is not encrypted, and whoever reads the salted password on the way can log in as this user: "+
-	"use a listener with TLS, or connect from the machine of the broker through 127.0.0.1")
+var errSaltedPassword = wire.Errorf(wire.UnacceptableCredential,
+	"this connection is not encrypted, and whoever reads the salted password on the way can log in as this user: "+
+		"use a listener with TLS, or connect from the machine of the broker through 127.0.0.1")
 
 // alterUserScramCredentials sets and removes the credentials of users. A client that knows a salted password can authenticate without
 // the password itself. So this broker derives the credentials from the salted password, and sends them to the controller.

@@ -90,7 +90,8 @@ func (c *conn) loginFailed(err error) error {
 	s, mechanism := c.server, c.login.session.Mechanism()
 	s.metrics.logins.WithLabelValues(mechanism, "refused").Inc()
 	if skipped, ok := s.logged.Allow("login "+c.caller.Host, s.now()); ok {
-		s.log.Warn("client failed to authenticate", "reason", sasl.Reason(err), "mechanism", mechanism, "listener", c.caller.Listener, "peer", c.peer(), "not_logged", skipped)
+		s.log.Warn("client failed to authenticate", "reason", sasl.Reason(err), "mechanism", mechanism,
+			"listener", c.caller.Listener, "peer", c.peer(), "not_logged", skipped)
 	}
 	if !errors.As(err, new(*sasl.Refusal)) && wire.Code(err) == wire.UnknownServerError {
 		return errClose

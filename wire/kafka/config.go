@@ -13,7 +13,7 @@ import (
 type Config struct {
 	MaxRequestBytes      int                  // socket.request.max.bytes: size of one request
 	MaxConnections       int                  // max.connections: number of open connections; further ones are closed at once
-	MaxConnectionBytes   int64                // size of the Produce requests in flight on one connection; above it, the broker stops reading from this connection
+	MaxConnectionBytes   int64                // size of the Produce requests in flight on one connection; above it, no request is read
 	MaxInFlightBytes     int64                // queued.max.request.bytes: size of the Produce requests in flight on all connections
 	MaxFetchBytes        int                  // fetch.max.bytes: size of the records in one answer
 	MaxFetchSessions     int                  // max.incremental.fetch.session.cache.slots: number of fetch sessions

@@ -335,7 +335,10 @@ func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) bool {
 		if p.parked || got.Records.Length > 0 || got.Err != nil || got.Diverging != nil || got.Preferred != nil {
 			continue
 		}
-		f.ask = wire.Fetch{Topic: p.topic, Partition: p.key.partition, Isolation: wire.IsolationLevel(q.IsolationLevel), Rack: q.Rack, Listener: c.caller.Listener}
+		f.ask = wire.Fetch{
+			Topic: p.topic, Partition: p.key.partition, Isolation: wire.IsolationLevel(q.IsolationLevel),
+			Rack: q.Rack, Listener: c.caller.Listener,
+		}
 		if p.parked = c.server.backend.ParkAt(&p.spot, &f.ask, max(r.end, p.offset)); !p.parked {
 			r.outdated, all = true, false
 		}

@@ -35,7 +35,8 @@ func (c *conn) producerIdentity(q *kmsg.InitProducerIDRequest) (wire.ProducerIde
 		asked.Producer, asked.Epoch = wire.ProducerID(q.ProducerID), wire.ProducerEpoch(q.ProducerEpoch)
 	}
 	if asked.Producer < wire.NoProducer || (asked.Producer == wire.NoProducer) != (asked.Epoch == -1) {
-		return wire.ProducerIdentity{}, wire.Errorf(wire.InvalidRequest, "the request has producer id %d and epoch %d: send both, or -1 for both", asked.Producer, asked.Epoch)
+		return wire.ProducerIdentity{}, wire.Errorf(wire.InvalidRequest,
+			"the request has producer id %d and epoch %d: send both, or -1 for both", asked.Producer, asked.Epoch)
 	}
 	ctx, cancel := c.context(transactionMillis)
 	defer cancel()

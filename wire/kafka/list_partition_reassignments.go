@@ -52,7 +52,9 @@ func partitionsOf(topic *wire.Topic) []int32 {
 }
 
 // appendReassigned appends the partitions of a topic that have a reassignment in progress.
-func appendReassigned(list []kmsg.ListPartitionReassignmentsResponseTopic, view wire.View, topic *wire.Topic, numbers []int32) []kmsg.ListPartitionReassignmentsResponseTopic {
+func appendReassigned(
+	list []kmsg.ListPartitionReassignmentsResponseTopic, view wire.View, topic *wire.Topic, numbers []int32,
+) []kmsg.ListPartitionReassignmentsResponseTopic {
 	t := kmsg.NewListPartitionReassignmentsResponseTopic()
 	t.Topic = topic.Name
 	for _, number := range numbers {

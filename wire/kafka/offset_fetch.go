@@ -151,7 +151,9 @@ func (c *conn) askOffsets(ctx context.Context, asked *wire.FetchOffsets) (*wire.
 const answeredOffsetBytes = 128
 
 // askedOffsets returns the fetched offsets in the order of the request.
-func (c *conn) askedOffsets(group *kmsg.OffsetFetchRequestGroup, names []string, byID bool, fetched []wire.FetchedOffset) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
+func (c *conn) askedOffsets(
+	group *kmsg.OffsetFetchRequestGroup, names []string, byID bool, fetched []wire.FetchedOffset,
+) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	var topics []kmsg.OffsetFetchResponseGroupTopic
 	for i := range group.Topics {
 		t := kmsg.NewOffsetFetchResponseGroupTopic()

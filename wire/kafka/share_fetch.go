@@ -128,7 +128,8 @@ func (f *shareFetching) fetch() {
 	f.reader = wire.ShareReader{
 		Backend: c.server.backend, Partitions: f.parts,
 		Fetch: wire.ShareFetch{
-			ShareKey: wire.ShareKey{Group: f.member.group}, Member: f.member.member, Records: int(f.q.MaxRecords), Exact: f.q.ShareAcquireMode == shareRecordLimit,
+			ShareKey: wire.ShareKey{Group: f.member.group}, Member: f.member.member,
+			Records: int(f.q.MaxRecords), Exact: f.q.ShareAcquireMode == shareRecordLimit,
 			Unit: int(f.q.BatchSize), MaxBytes: min(int(f.q.MaxBytes), c.server.config.MaxFetchBytes),
 		},
 		Check: func(id wire.TopicID) error { _, err := c.client().TopicByID(id); return err },

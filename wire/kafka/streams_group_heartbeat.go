@@ -223,7 +223,9 @@ func topologyOf(q *kmsg.StreamsGroupHeartbeatRequestTopology) *wire.StreamsTopol
 			Changelogs: internalTopicsOf(from.StateChangelogTopics), Repartitions: internalTopicsOf(from.RepartitionSourceTopics),
 		}
 		for _, g := range from.CopartitionGroups {
-			s.Copartitions = append(s.Copartitions, wire.Copartition{Sources: g.SourceTopics, Patterns: g.SourceTopicRegex, Repartitions: g.RepartitionSourceTopics})
+			s.Copartitions = append(s.Copartitions, wire.Copartition{
+				Sources: g.SourceTopics, Patterns: g.SourceTopicRegex, Repartitions: g.RepartitionSourceTopics,
+			})
 		}
 		t.Subtopologies = append(t.Subtopologies, s)
 	}

@@ -126,8 +126,8 @@ func codeForTxnOffsetCommit(version int16, code wire.ErrorCode) wire.ErrorCode {
 	switch {
 	case code == wire.CoordinatorLoadInProgress && version < 2: // old producers fail after COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296)
 		return wire.CoordinatorNotAvailable
-	case (code == wire.GroupIDNotFound || code == wire.StaleMemberEpoch) && version < txnOffsetCommitTopicIDs: // old producers do not expect these codes (KIP-1319)
-		return wire.IllegalGeneration
+	case (code == wire.GroupIDNotFound || code == wire.StaleMemberEpoch) && version < txnOffsetCommitTopicIDs:
+		return wire.IllegalGeneration // old producers do not expect these codes (KIP-1319)
 	}
 	return code
 }

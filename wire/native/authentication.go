@@ -78,7 +78,8 @@ func (c *conn) nextToken(f wire.Frame) (*wire.Authenticated, error) {
 	answer, lifetime, err := c.login.Next(c.ctx, q.Token)
 	if err != nil {
 		if skipped, ok := c.s.logged.Allow("login "+c.caller.Host, c.s.now()); ok {
-			c.log.Warn("client failed to authenticate", "reason", sasl.Reason(err), "mechanism", c.login.Mechanism(), "listener", c.caller.Listener, "not_logged", skipped)
+			c.log.Warn("client failed to authenticate", "reason", sasl.Reason(err), "mechanism", c.login.Mechanism(),
+				"listener", c.caller.Listener, "not_logged", skipped)
 		}
 		return nil, err
 	}

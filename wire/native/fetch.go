@@ -54,7 +54,8 @@ func (c *conn) startWaiting(f wire.Frame, call *fetchCall, delay time.Duration, 
 	wide := int64(len(call.req.Partitions)) * wire.ListedPartitionBytes
 	if wide > wire.UnclaimedBytes && !c.s.cfg.Memory.Wide.TryTake(wide) {
 		call.release()
-		c.refuse(f, call.admitted, wire.Errorf(wire.ThrottlingQuotaExceeded, "the broker has no memory left for a fetch of %d partitions: retry later", len(call.req.Partitions)))
+		c.refuse(f, call.admitted, wire.Errorf(wire.ThrottlingQuotaExceeded,
+			"the broker has no memory left for a fetch of %d partitions: retry later", len(call.req.Partitions)))
 		return
 	}
 	err := c.startFetch(delay, func() {

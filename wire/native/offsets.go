@@ -38,9 +38,9 @@ func (c *conn) offsetForEpoch(f wire.Frame, admitted int) {
 	}
 	reply := func(find func([]wire.OffsetForEpoch) []wire.OffsetForEpochReply) *wire.OffsetForEpochsReply {
 		topic := func(q *wire.OffsetForEpoch) wire.TopicID { return q.Topic }
-		return &wire.OffsetForEpochsReply{Partitions: rights.EachTopic(c.client(wire.KindOffsetForEpoch), req.Partitions, topic, find, func(err error) wire.OffsetForEpochReply {
-			return wire.OffsetForEpochReply{Err: err}
-		})}
+		failed := func(err error) wire.OffsetForEpochReply { return wire.OffsetForEpochReply{Err: err} }
+		ends := rights.EachTopic(c.client(wire.KindOffsetForEpoch), req.Partitions, topic, find, failed)
+		return &wire.OffsetForEpochsReply{Partitions: ends}
 	}
 	if elsewhere(c.s.forwarder, req.Partitions, func(q *wire.OffsetForEpoch) (wire.TopicID, int32) { return q.Topic, q.Partition }) {
 		c.task(f, admitted, func(ctx context.Context) wire.Message {

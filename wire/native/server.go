@@ -33,7 +33,9 @@ type Config struct {
 	Audit            *rights.Log          // audit log; nil for none
 	Connections      *rights.Connections  // connections of clients, shared by all listeners
 	MaxFetches       int                  // fetches of one connection that wait for records
-	MaxCalls         int                  // calls of one connection; a call waits for the controller, a replica or a coordinator. At this number, no further request is read
+	// MaxCalls limits the calls of one connection. A call waits for the controller, a replica or a coordinator. At this
+	// number, no further request is read.
+	MaxCalls int
 
 	GreetingTimeout time.Duration // time from the start of a connection to its greeting
 	IdleTimeout     time.Duration // the connection is closed after this time without a request; pings count as requests

@@ -120,7 +120,8 @@ func (s *shareFetching) answer(correlation uint32, admitted int) {
 		frame = append(frame, make([]byte, n)...)
 		if err := s.records.ReadInto(frame[head:]); err != nil {
 			c.log.Error("records cannot be read for a share fetch", "err", err)
-			c.answer(correlation, admitted, wire.KindFailed, &wire.Failure{Err: wire.KafkaStorageError}) // the records are delivered again when their lock expires
+			// The records are delivered again when their lock expires.
+			c.answer(correlation, admitted, wire.KindFailed, &wire.Failure{Err: wire.KafkaStorageError})
 			return
 		}
 		s.records.CountSent()

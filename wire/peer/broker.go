@@ -60,7 +60,8 @@ func (b *broker) current() *pair {
 func (b *broker) admit(p *pair, confirmed bool) *refusal {
 	incarnation := p.remote.Incarnation
 	if incarnation != b.registered && slices.Contains(b.former, incarnation) {
-		return refuse(reasonFormer, "another process has replaced this process of broker %d: stop the replaced process, or restart it if no other process of the broker runs", b.id)
+		return refuse(reasonFormer, "another process has replaced this process of broker %d: "+
+			"stop the replaced process, or restart it if no other process of the broker runs", b.id)
 	}
 	here := b.current()
 	switch {

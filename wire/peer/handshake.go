@@ -87,7 +87,8 @@ func (l *Links) check(other wire.LinkEnd) *refusal {
 	case other.Broker == l.self.Broker:
 		return refuse(reasonSelf, "both brokers have the id %d: give one of them another id", other.Broker)
 	case other.RecoveryEpoch != l.self.RecoveryEpoch:
-		return refuse(reasonRecovery, "broker %d is in recovery epoch %d, broker %d in %d: the broker in the lower epoch did not take part in the recovery of the cluster",
+		return refuse(reasonRecovery, "broker %d is in recovery epoch %d, broker %d in %d: "+
+			"the broker in the lower epoch did not take part in the recovery of the cluster",
 			other.Broker, other.RecoveryEpoch, l.self.Broker, l.self.RecoveryEpoch)
 	}
 	return nil
@@ -114,7 +115,9 @@ func (l *Links) checkWelcome(expected wire.BrokerID, control, bulk *wire.LinkWel
 			return r
 		}
 		if m.Protocol < minProtocol || m.Protocol > maxProtocol {
-			return refuse(reasonProtocol, "the other broker chose version %d of the protocol between brokers, which broker %d does not support", m.Protocol, l.self.Broker)
+			return refuse(reasonProtocol,
+				"the other broker chose version %d of the protocol between brokers, which broker %d does not support",
+				m.Protocol, l.self.Broker)
 		}
 	}
 	if r := l.check(control.From); r != nil {

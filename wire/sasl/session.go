@@ -43,7 +43,8 @@ func (s *Session) Begin(mechanism string) error {
 		return wire.Errorf(wire.IllegalSASLState, "the client has already started to authenticate")
 	}
 	if s.user != "" && mechanism != s.mechanism {
-		return wire.Errorf(wire.IllegalSASLState, "the client has authenticated with %s, and cannot change to %.100q: use a new connection", s.mechanism, mechanism)
+		return wire.Errorf(wire.IllegalSASLState,
+			"the client has authenticated with %s, and cannot change to %.100q: use a new connection", s.mechanism, mechanism)
 	}
 	exchange, err := s.server.Start(mechanism, s.host)
 	if err == nil {

@@ -59,7 +59,8 @@ func (t *Topics) DeleteTopics(ctx context.Context, refs []wire.TopicRef) []wire.
 		}
 		return topic.Partitions
 	}
-	return change(t, refs, func(refs []wire.TopicRef) []wire.DeletedTopic { return t.TopicBackend.DeleteTopics(ctx, refs) }, changes[wire.TopicRef, wire.DeletedTopic]{
+	remove := func(refs []wire.TopicRef) []wire.DeletedTopic { return t.TopicBackend.DeleteTopics(ctx, refs) }
+	return change(t, refs, remove, changes[wire.TopicRef, wire.DeletedTopic]{
 		expected: partitions,
 		changed: func(ref *wire.TopicRef, deleted *wire.DeletedTopic) int32 {
 			return unless(deleted.Err, partitions(ref))
@@ -108,7 +109,8 @@ func unless(err error, partitions int32) int32 {
 	return partitions
 }
 
-var errExceeded = wire.Errorf(wire.ThrottlingQuotaExceeded, "the client has exceeded its limit for created and deleted partitions (controller_mutation_rate): try again later")
+var errExceeded = wire.Errorf(wire.ThrottlingQuotaExceeded,
+	"the client has exceeded its limit for created and deleted partitions (controller_mutation_rate): try again later")
 
 // change carries out the requests that the limit allows. As in Kafka, the first request that exceeds the limit is still
 // carried out, and only the requests after it are refused.

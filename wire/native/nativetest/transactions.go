@@ -111,7 +111,8 @@ func (b *Broker) initialize(q *wire.InitProducerID) (wire.ProducerIdentity, erro
 	c := b.cluster
 	timeout := time.Duration(q.TimeoutMillis) * time.Millisecond
 	if timeout <= 0 || timeout > maxTransactionTimeout {
-		return wire.ProducerIdentity{}, wire.Errorf(wire.InvalidTransactionTimeout, "the transaction timeout of %s is not between 1 ms and %s", timeout, maxTransactionTimeout)
+		return wire.ProducerIdentity{}, wire.Errorf(wire.InvalidTransactionTimeout,
+			"the transaction timeout of %s is not between 1 ms and %s", timeout, maxTransactionTimeout)
 	}
 	t := c.transactions.byID[q.Transaction()]
 	if t == nil {
