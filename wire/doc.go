@@ -3,33 +3,38 @@
 // clients that use Troupe's native protocol. The rules of the cluster are in other packages, and so
 // is all code that opens files or connections.
 //
-//	ids.go          brokers, topics, partitions, epochs, offsets, producers
-//	errors.go       Kafka's error codes; an ErrorCode is an error
-//	replication.go  requests to a replica, and its replies: Produce, Fetch, DeleteRecords, ...
-//	records.go      record batches in a segment file, which a replica lends to a listener
-//	buffer.go       the bytes of a frame, in pooled memory with a reference count
-//	memory.go       limits on the memory that clients' requests take; budget.go, one such limit
-//	metadata.go     the metadata that listeners read, and requests that change topics and configurations
-//	access.go       who may do what: principals, operations, resources and ACLs; access_names.go, their names;
-//	                access_parse.go, names that users type; access_texts.go, permissions in words;
-//	                credentials.go, what brokers store of passwords; quotas.go, limits of clients;
-//	                clients.go, the connected clients and the permissions that they need
-//	cluster.go      requests of operators, and the replies; quorum.go, the voters of the metadata log
-//	groups.go       requests to the coordinator of a group, and its replies; groups_consumer.go, the
-//	                protocol of KIP-848 and descriptions of groups; groups_streams.go, the protocol of
-//	                KIP-1071; group_partition.go, the partition whose leader coordinates a group
-//	transactions.go requests to the coordinator of a transactional id, and its replies
-//	report.go       traffic, disks, topics and groups of each broker and of the cluster; explain.go, why a
-//	                partition has a problem, or a group is behind; browse.go, records that the console shows;
-//	                events.go, failures, elections and rebalances; figures.go, the values of Prometheus metrics;
-//	                actors.go, the actors of each broker
-//	backend.go      what a broker does for the clients of all protocols
-//	parking.go      fetches that wait for new records; share_reader.go, requests of share groups for records
-//	peering.go      messages between brokers
-//	hello.go        messages between brokers that have no link yet
-//	codec.go        encoding in msgpack: AppendMessage and Parse; codec_frame.go, frames;
-//	                codec_fields.go, fields and lists; one codec_*.go for each family of messages
-//	PROTOCOL.md     the native protocol, for authors of clients
+//	identifiers    ids.go: brokers, topics, partitions, epochs, offsets and producers; uuid.go: new ids
+//	errors         errors.go: Kafka's error codes; an ErrorCode is an error
+//	records        replication.go: requests to a replica and its replies, such as Produce and Fetch; parking.go: fetches
+//	               that wait; records.go: batches in a segment file, which a replica lends to a listener
+//	memory         buffer.go: pooled bytes with a reference count; memory.go, budget.go: limits on the memory of
+//	               requests; listing.go: the memory of an answer that lists every partition
+//	metadata       metadata.go: what listeners read, and requests that change topics and configurations;
+//	               metadata_cluster.go: reassignments
+//	security       access.go: principals, operations, resources and ACLs; access_names.go: their names;
+//	               access_parse.go: names that users type; access_texts.go: permissions in words; credentials.go: what
+//	               brokers store of passwords; secret.go: texts that logs must not show; quotas.go: limits of clients;
+//	               clients.go: the connected clients and the permissions that they need
+//	operators      cluster.go: their requests; quorum.go: the voters of the metadata log; gossip_keys.go: key rotation
+//	groups         groups.go: requests to the coordinator; groups_consumer.go: KIP-848 and descriptions of groups;
+//	               groups_streams.go: KIP-1071; group_partition.go: the partition whose leader coordinates a group
+//	share groups   groups_share.go: members and offsets; share.go: the state of records; share_fetch.go,
+//	               share_reader.go: fetching and acknowledging records; share_progress.go: lag
+//	transactions   transactions.go: requests to the coordinator of a transactional id
+//	reports        report.go: traffic, disks, topics and groups; disk_growth.go, disk_advice.go: when a disk is full,
+//	               and how to repair it; explain.go: why a partition has a problem, or a group is behind; browse.go:
+//	               records that the console shows; events.go: failures, elections and rebalances; figures.go: the
+//	               values of metrics; actors.go: the actors of each broker
+//	listeners      backend.go: what a broker does for the clients of all protocols; hosts.go: addresses of clients;
+//	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
+//	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file
+//	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet
+//	encoding       kinds.go: the kinds of native requests, and the ranges of kinds; kind_names.go: their names,
+//	               generated; codec.go: AppendMessage and Parse; codec_frame.go: frames; codec_fields.go: fields and
+//	               lists; one more codec_*.go for each family of messages
+//
+// PROTOCOL.md describes the native protocol for authors of clients. A new feature gets a native request only if the
+// command line or the Go client needs it. The table in native/requests.go says how to add one.
 //
 // Messages are immutable once sent: the receiver may keep a message, and the sender must not
 // change it. Some messages lend memory (a Buffer, Records). The comments of these messages say which side releases the memory.
@@ -74,7 +79,7 @@
 //	                            the internal topic in which the group or the id is stored
 //	shard                       the actor that manages the groups or transactional ids in one partition of the internal topic
 //	rules                       the code that decides how a broker reacts to an event, but performs no action itself: packages
-//	                            metadata, replica, group and txn
+//	                            metadata, replica, group, txn and share
 //	effect                      an action that the rules return and an actor performs: send a message, append a batch, ...
 //	turn                        the handling of one event by the rules of a group or a transactional id. It collects the effects
 //	enlist                      make sure that the transaction of a producer includes a partition

@@ -2,7 +2,7 @@
 //
 //	settings.go    settings -> Config, without reading files
 //	source.go      Config -> Source, which has the present certificates
-//	conn.go        the listener's side of a connection
+//	conn.go        the listener's side of a connection; least_*.go make a read wait for several bytes
 //	renewal.go     a Source notices that files were replaced, and uses the new certificates
 //	store.go       a store, in any format, -> private key, certificates
 //	pem.go, pkcs8.go, keystore.go    the formats: PEM, encrypted private keys, PKCS #12 and JKS

@@ -37,6 +37,8 @@
 //	callbacks.go             calls callbacks in order, and detects when a callback calls the client
 //
 //	producer.go              Producer; its options are in options.go
+//	record.go                Record; partitioner.go chooses its partition
+//	producer_batch.go        one batch; producer_outstanding.go counts the records whose callbacks have not returned
 //	producer_partition.go    batches and sequence numbers of one partition
 //	producer_answers.go      acknowledgements, retries and expiry of batches
 //	producer_alarms.go       wakes a partition at three times: the end of a linger time, the expiry of a batch, and the end of the pause after a failure
@@ -59,7 +61,8 @@
 //	transaction_group.go     commits offsets in a transaction; after an abort, makes consumers return the same records again
 //
 //	fetch.go, offsets.go     single fetches and offset queries
-//	admin*.go                topics, configurations, brokers, groups, transactions, users, ACLs and quotas
+//	admin*.go                topics, configurations, brokers, groups, share groups, transactions, users, ACLs, quotas,
+//	                         connected clients, actors, gossip keys, and explanations of problems
 //
 // Errors of brokers wrap a Kafka error code: use errors.Is(err, client.ErrUnknownTopic) and the other errors in errors.go. Every goroutine
 // belongs to a Client, Producer or Consumer, whose Close waits for the goroutine. Callbacks may call the client. But some methods have to

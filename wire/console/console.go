@@ -1,5 +1,6 @@
 // Package console is the admin server of a broker. It answers operators, Prometheus and service managers such as Kubernetes over
-// HTTP. The forms on its pages create, change and delete topics, send records, and reset the offsets of groups.
+// HTTP. The forms on its pages create, change and delete topics, send records, reset the offsets of groups, cancel
+// reassignments, abort transactions, kill actors, and change users, permissions and limits.
 //
 //	/              page with the health of the cluster, and its traffic during the last hour
 //	/topics        page with all topics; /topics/NAME has the partitions and the configuration of one, /topics/NAME/records its records
@@ -15,6 +16,7 @@
 //	/debug/pprof/  profiles of the Go runtime
 //	/login         page where a user logs in; /logout ends the session
 //	/chaos/kill    ends an actor, to test failures; off unless a token is configured
+//	/chaos/faults  injects faults, with the same token; off unless Config.Faults is set
 //
 // If the broker has an authorizer, each page needs a permission: see Console.table. Users log in with the names and passwords
 // that they use as Kafka clients. Scripts send the name and the password with each request (HTTP Basic).
@@ -31,8 +33,8 @@
 // in the pages are escaped, since clients choose the names of topics.
 //
 // The interface Source provides the state of the broker and of the cluster. Start reading with New; login.go identifies the
-// sender of a request, page.go has the parts that all pages share, and each page has a file page_NAME.go and a template
-// assets/NAME.html.
+// sender of a request, page.go has the parts that all pages share, and the files page_*.go have the pages. Their
+// templates are in assets.
 package console
 
 import (

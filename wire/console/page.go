@@ -18,8 +18,12 @@ var pages = sync.OnceValue(func() *template.Template {
 
 // navigation has the entries of the menu that all pages show.
 var navigation = []navigationEntry{
-	{"/", "Overview"}, {"/topics", "Topics"}, {"/groups", "Groups"},
-	{"/brokers", "Brokers"}, {"/actors", "Actors"}, {accessPath, "Access"},
+	{"/", "Overview"},
+	{"/topics", "Topics"},
+	{"/groups", "Groups"},
+	{"/brokers", "Brokers"},
+	{"/actors", "Actors"},
+	{accessPath, "Access"},
 }
 
 type navigationEntry struct{ Path, Name string }

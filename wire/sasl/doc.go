@@ -1,11 +1,12 @@
 // Package sasl authenticates clients with PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER. It has no connections to clients:
-// a listener passes the tokens of a client to an Exchange, and sends the answers. The Go client uses a Login in the same way.
+// a listener passes the tokens of a client to the Session of its connection (session.go), and sends the answers. The
+// Session has an Exchange for each authentication. The Go client uses a Login in the same way.
 //
 //	listener                                      client
 //	server.go   Server, Exchange   <- tokens ->   client.go   Login
 //	  |
 //	  |-- plain.go          a message with user and password
-//	  |-- scram.go          a proof that the client has the password, without sending it
+//	  |-- scram.go          a proof that the client has the password, without sending it; scram_messages.go parses it
 //	  |     '-> users.go    credentials of the cluster; decoy.go invents those of unknown users
 //	  |         turns.go    limits how many passwords are checked at once
 //	  '-- oauthbearer.go    a message with a JSON Web Token
