@@ -39,12 +39,13 @@ func TestBatchSendersAndFetcherTransferSameRecords(t *testing.T) {
 func TestKafkaComparisonsMeasureAllQuantities(t *testing.T) {
 	slow.Test(t)
 	work := t.TempDir()
-	for _, c := range kafkaComparisons(builds{work: work, troupe: buildTroupe(t), floor: buildFloor(t)}) {
+	built := builds{work: work, troupe: buildTroupe(t), floor: buildFloor(t)}
+	for _, c := range kafkaComparisons(built) {
 		if !strings.Contains(c.name, "connections") && !strings.Contains(c.name, "0 partitions") && !strings.Contains(c.name, "old records") ||
 			strings.Contains(c.name, "fsync") {
 			continue
 		}
-		c.base, c.tests, c.warm = c.tests[1], c.tests[:1], false
+		c.base, c.tests[0].leastWarmUp = built.floorSide(false), 0
 		c.load.records, c.load.duration = 20_000, 100*time.Millisecond
 		c.load.partitions, c.load.producers = min(c.load.partitions, 100), min(c.load.producers, 100)
 		c.load.oldBytes = min(c.load.oldBytes, 50_000_000)
@@ -100,7 +101,7 @@ func TestClientProgramsMeasureCPUTime(t *testing.T) {
 	programs := availablePrograms(t, work)
 	for _, c := range clientComparisons(builds{work: work, troupe: buildTroupe(t)}, programs...)[1:] {
 		c.load.records = 2000
-		r, err := c.round(t.Context(), false)
+		r, err := oneRound(t, c)
 		if err != nil {
 			t.Fatal(err)
 		}

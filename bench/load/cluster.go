@@ -131,7 +131,9 @@ func measureBrokers(ctx context.Context, b *bench) (found []figure, err error) {
 				}
 				idle = append(idle, percent)
 			}
-			found = append(found, f, figure{Name: fmt.Sprintf("median CPU of the %d brokers when idle", brokers), Value: measure.NewSpread(idle).Median, Unit: "% of a core"})
+			found = append(found, f, figure{
+				Name: fmt.Sprintf("median CPU of the %d brokers when idle", brokers), Value: measure.NewSpread(idle).Median, Unit: "% of a core",
+			})
 			return nil
 		})
 		if err != nil {

@@ -44,7 +44,10 @@ func measureElection(ctx context.Context, b *bench) (found []figure, err error) 
 				return err
 			}
 		}
-		found = append(found, figure{Name: fmt.Sprintf("time from the kill of a broker until its %d partitions have new leaders", partitions), Value: millis(time.Since(begun)), Unit: "ms"})
+		found = append(found, figure{
+			Name:  fmt.Sprintf("time from the kill of a broker until its %d partitions have new leaders", partitions),
+			Value: millis(time.Since(begun)), Unit: "ms",
+		})
 		return nil
 	})
 	return found, err
@@ -177,7 +180,10 @@ func measureCatchUp(ctx context.Context, b *bench) (found []figure, err error) {
 		}
 		bytes, err := segmentBytes(last.Data())
 		found = append(found,
-			figure{Name: "speed at which an empty follower catches up", Value: float64(bytes) / 1e6 / took.Seconds(), Unit: "MB/s", Note: fmt.Sprintf("%d MB in %s", bytes/1e6, short(took))},
+			figure{
+				Name: "speed at which an empty follower catches up", Value: float64(bytes) / 1e6 / took.Seconds(), Unit: "MB/s",
+				Note: fmt.Sprintf("%d MB in %s", bytes/1e6, short(took)),
+			},
 			figure{Name: "p99 of acknowledgements in another topic, before the catch-up", Value: millis(calm.P99), Unit: "ms"},
 			figure{Name: "p99 of acknowledgements in another topic, during the catch-up", Value: millis(busy.P99), Unit: "ms"})
 		return err

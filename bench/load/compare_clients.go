@@ -70,6 +70,7 @@ func sampleClient(ctx context.Context, c client, s *system, w workload) (sample,
 func buildJavaClient(ctx context.Context) (program, error) {
 	dir, err := testbed.BuildJava(ctx)
 	return program{"Java client", []string{
-		"java", "-Xmx1G", "-Xms1G", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", fmt.Sprintf("%s/clients-java-1.jar:%[1]s/lib/*", dir), "troupe.Load",
+		"java", "-Xmx1G", "-Xms1G", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+		"-cp", fmt.Sprintf("%s/clients-java-1.jar:%[1]s/lib/*", dir), "troupe.Load",
 	}}, err
 }

@@ -73,9 +73,11 @@ func replicasComparison(built builds, durable bool) comparison {
 	}
 	return comparison{
 		name: "replicas, " + records(1000, 6) + ", " + durability(durable), load: largeBatches(1000, 6),
-		base:    side{name: "1 replica", client: franz{}, start: built.troupeStarter(1, durable)},
-		tests:   []side{{name: "3 replicas", client: franz{}, start: built.troupeStarter(3, durable), run: replicated}},
-		measure: sampleProduce, quantities: []quantity{produceCPU}, warm: true,
+		base: side{name: "1 replica", client: franz{}, start: built.troupeStarter(1, durable), leastWarmUp: leastWarmUpOfGo},
+		tests: []side{{
+			name: "3 replicas", client: franz{}, start: built.troupeStarter(3, durable), leastWarmUp: leastWarmUpOfGo, run: replicated,
+		}},
+		measure: sampleProduce, quantities: []quantity{produceCPU},
 	}
 }
 

@@ -3,24 +3,17 @@ package main
 import (
 	"context"
 	"fmt"
-
-	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
 // kafkaScenario compares Troupe with Apache Kafka. Both acknowledge a record at the same point: after the write to the page
-// cache, or after the fsync. Comparisons with one broker also include the floor broker, which shows how little time a
-// broker in Go can need for the same work.
+// cache, or after the fsync.
 func kafkaScenario() scenario {
 	return comparisonScenario(scenario{
-		name: "kafka", short: "Run Troupe, Apache Kafka and the minimal broker in bench/floor in turns, and print the ratios of their results",
+		name: "kafka", short: "Run a load on Troupe and on Apache Kafka in turns, and print the ratios of their results",
 		long:    "Apache Kafka comes from Maven Central, in the version of bench/clients/java/pom.xml. The scenario needs Java 17 and Maven.",
 		example: "kafka --only '3 brokers.*fsync'",
 	}, 3, func(ctx context.Context, b *bench) ([]comparison, error) {
 		built, err := b.buildWithKafka(ctx)
-		if err != nil {
-			return nil, err
-		}
-		built.floor, err = testbed.Build(ctx, b.work, "bench/floor")
 		return kafkaComparisons(built), err
 	})
 }
@@ -29,13 +22,10 @@ func kafkaComparisons(built builds) (all []comparison) {
 	add := func(name string, brokers int, durable bool, c comparison) {
 		c.name = fmt.Sprintf("%d brokers, %s, %s", brokers, name, durability(durable))
 		c.load.idempotent, c.load.replicas = true, int16(brokers)
-		c.base = side{name: "Kafka " + built.kafka.Version, client: franz{}, start: built.kafkaStarter(brokers, durable)}
-		c.tests = []side{{name: "Troupe", client: franz{}, start: built.troupeStarter(brokers, durable)}}
 		if brokers == 1 {
 			c.name = fmt.Sprintf("1 broker, %s, %s", name, durability(durable))
-			c.tests = append(c.tests, built.floorSide(durable))
 		}
-		all = append(all, c)
+		all = append(all, built.besideKafka(c, franz{}, brokers, durable))
 	}
 	for _, durable := range []bool{false, true} {
 		for _, of := range []struct {
@@ -45,7 +35,7 @@ func kafkaComparisons(built builds) (all []comparison) {
 			load := largeBatches(of.bytes, of.partitions)
 			load.records /= int64(of.brokers)
 			add(records(of.bytes, of.partitions), of.brokers, durable, comparison{
-				load: load, warm: true, measure: sampleProduceAndConsume,
+				load: load, measure: sampleProduceAndConsume,
 				quantities: []quantity{produceRate, produceCPU, consumeRate, consumeCPU, memory},
 			})
 		}
@@ -53,17 +43,19 @@ func kafkaComparisons(built builds) (all []comparison) {
 			load := largeBatches(1000, 16)
 			load.batchBytes, load.producers = 16<<10, connections
 			add(fmt.Sprintf("batches of 16 KB, connections: %d", connections), 1, durable, comparison{
-				load: load, warm: true, measure: sampleBatches, quantities: []quantity{produceRate, produceCPUBatch},
+				load: load, measure: sampleBatches, quantities: []quantity{produceRate, produceCPUBatch},
 			})
 		}
 		for _, of := range []struct{ brokers, rate int }{{1, 2000}, {1, 20_000}, {3, 2000}} {
 			add(fmt.Sprintf("%s records/s of 1 KB", number(float64(of.rate))), of.brokers, durable, comparison{
-				load: atRate(of.rate), warm: true, measure: sampleLatency, quantities: []quantity{ackMedian, ackP99},
+				load: atRate(of.rate), measure: sampleLatency, quantities: []quantity{ackMedian, ackP99},
 			})
 		}
-		load := defaultWorkload()
-		load.partitions, load.rate = 12, 600
-		add("kill -9 of a leader", 3, durable, comparison{load: load, measure: sampleSilence, quantities: []quantity{longestGap}})
+		load := atRate(600)
+		load.partitions, load.valueBytes = 12, 100
+		add("kill -9 of a leader", 3, durable, comparison{
+			load: load, measure: sampleSilence, warmWith: sampleLatency, quantities: []quantity{longestGap},
+		})
 	}
 	many := largeBatches(100, manyPartitions)
 	add("10,000 partitions", 1, false, comparison{load: many, measure: sampleManyPartitions, quantities: []quantity{keptRate, addedCPU}})

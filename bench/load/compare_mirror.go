@@ -41,11 +41,9 @@ func mirrorComparisons(built builds, jars string) (all []comparison) {
 	load.idempotent = true
 	add := func(name string, durable bool, m mirror) {
 		m.jars, m.work, m.startOther = jars, built.work, built.kafkaStarter(1, durable)
-		all = append(all, comparison{
+		all = append(all, built.besideKafka(comparison{
 			name: name, load: load, measure: m.sample, quantities: []quantity{copyRate, copyCPU},
-			base:  side{name: "Kafka " + built.kafka.Version, client: franz{}, start: m.startOther},
-			tests: []side{{name: "Troupe", client: franz{}, start: built.troupeStarter(1, durable)}},
-		})
+		}, franz{}, 1, durable))
 	}
 	add("into, page cache", false, mirror{into: true})
 	add("into, group fsync", true, mirror{into: true}) // one fsync for many batches

@@ -56,7 +56,8 @@ func securityComparisons(troupe, work string, others crowd) []comparison {
 			flags = []string{"--set", "log.durability=fsync"}
 		}
 		return comparison{
-			name: "logins beside 2,000 records/s of 1 KB, " + durability(durable), load: atRate(2000), measure: sampleLatency, quantities: []quantity{ackMedian, ackP99},
+			name: "logins beside 2,000 records/s of 1 KB, " + durability(durable), load: atRate(2000),
+			measure: sampleLatency, quantities: []quantity{ackMedian, ackP99},
 			base: side{name: "no other clients", client: franz{}, start: begin(unchanged, flags...)},
 			tests: []side{
 				{name: fmt.Sprint(others.perSecond, " logins/s"), client: franz{}, start: begin(crowded(others, false), flags...)},
@@ -68,7 +69,8 @@ func securityComparisons(troupe, work string, others crowd) []comparison {
 	small.producers, small.batchBytes = 4, 16<<10
 	return []comparison{
 		{
-			name: "TLS, " + records(1000, 4), load: largeBatches(1000, 4), measure: sampleProduceAndConsume, quantities: []quantity{produceCPU, consumeCPU, bothCPU},
+			name: "TLS, " + records(1000, 4), load: largeBatches(1000, 4),
+			measure: sampleProduceAndConsume, quantities: []quantity{produceCPU, consumeCPU, bothCPU},
 			base:  side{name: "PLAINTEXT", client: franz{}, start: begin(unchanged)},
 			tests: []side{{name: "SSL", client: franz{}, start: begin(encrypted)}},
 		},

@@ -15,10 +15,20 @@ func TestSecurityComparisonsMeasureAllQuantities(t *testing.T) {
 	}
 }
 
+// oneRound runs a comparison once on each of its systems.
+func oneRound(t *testing.T, c comparison) (round, error) {
+	all, err := c.prepare(t.Context(), t.Output())
+	if err != nil {
+		return round{}, err
+	}
+	defer all.close()
+	return all.round(t.Context(), false)
+}
+
 // expectAllQuantities runs a comparison once, and fails unless it has measured all its quantities.
 func expectAllQuantities(t *testing.T, c comparison) {
 	t.Helper()
-	r, err := c.round(t.Context(), false)
+	r, err := oneRound(t, c)
 	if err != nil {
 		t.Errorf("%s: %v", c.name, err)
 		return

@@ -44,16 +44,10 @@ func sharesComparisons(built builds) (all []comparison) {
 	for _, durable := range []bool{false, true} {
 		load := defaultWorkload()
 		load.partitions, load.records, load.batchBytes = 10, 4_000_000, 16<<10
-		var settings []string // for the topic with the states of share groups
-		if durable {
-			settings = append(settings, "log.flush.interval.messages=1")
-		}
-		all = append(all, comparison{
-			name: fmt.Sprintf("%d members, %s, %s", sharers, records(load.valueBytes, load.partitions), durability(durable)), load: load, warm: true,
-			quantities: []quantity{shareRate, shareCPU}, measure: sampleShares,
-			base:  side{name: "Kafka " + built.kafka.Version, start: built.kafkaStarter(1, durable, settings...)},
-			tests: []side{{name: "Troupe", start: built.troupeStarter(1, durable)}},
-		})
+		all = append(all, built.besideKafka(comparison{
+			name: fmt.Sprintf("%d members, %s, %s", sharers, records(load.valueBytes, load.partitions), durability(durable)),
+			load: load, quantities: []quantity{shareRate, shareCPU}, measure: sampleShares,
+		}, nil, 1, durable))
 	}
 	return all
 }

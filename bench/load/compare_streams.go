@@ -38,16 +38,12 @@ func streamsComparisons(built builds, java kafkastreams.Java) (all []comparison)
 	for _, durable := range []bool{false, true} {
 		load := defaultWorkload()
 		load.partitions, load.records, load.idempotent = 4, 200_000, true
-		all = append(all, comparison{
-			name: "word count, " + durability(durable), load: load, warm: true, quantities: []quantity{countRate, countCPU},
+		all = append(all, built.besideKafka(comparison{
+			name: "word count, " + durability(durable), load: load, quantities: []quantity{countRate, countCPU},
 			measure: func(ctx context.Context, _ client, s *system, w workload) (sample, error) {
 				return countWords(ctx, java, s, w)
 			},
-			base: side{name: "Kafka " + built.kafka.Version, client: franz{}, start: built.kafkaStarter(1, durable)},
-			tests: []side{{
-				name: "Troupe", client: franz{}, start: built.troupeStarter(1, durable, "--set", "group.initial.rebalance.delay.ms=0"), // as in testbed.Kafka
-			}},
-		})
+		}, franz{}, 1, durable, "--set", "group.initial.rebalance.delay.ms=0")) // as in testbed.Kafka
 	}
 	return all
 }

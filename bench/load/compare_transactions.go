@@ -79,10 +79,7 @@ func kafkaTransactionComparisons(built builds) (all []comparison) {
 		for _, durable := range []bool{false, true} {
 			of := c
 			of.name += ", " + durability(durable)
-			of.warm = true
-			of.base = side{name: "Kafka " + built.kafka.Version, client: committing, start: built.kafkaStarter(1, durable)}
-			of.tests = []side{{name: "Troupe", client: committing, start: built.troupeStarter(1, durable)}}
-			all = append(all, of)
+			all = append(all, built.besideKafka(of, committing, 1, durable))
 		}
 	}
 	return all

@@ -45,7 +45,10 @@ type failoverFlags struct {
 }
 
 func failoverScenario() scenario {
-	f := &failoverFlags{kills: 10, victim: victimLeader, fault: faultKill, clients: []string{chaos.Kafka{}.Name(), chaos.Native{}.Name()}, limit: 10 * time.Second}
+	f := &failoverFlags{
+		kills: 10, victim: victimLeader, fault: faultKill, limit: 10 * time.Second,
+		clients: []string{chaos.Kafka{}.Name(), chaos.Native{}.Name()},
+	}
 	return scenario{
 		name: "failover", short: "Make brokers fail under load, and measure how long their partitions acknowledge no record",
 		long: `Idempotent producers write to three brokers with acks=all, at a fixed rate. Again and again a broker fails. For each client library and

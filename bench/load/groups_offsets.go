@@ -93,7 +93,10 @@ func measureIdleGroups(ctx context.Context, b *bench) (found []figure, err error
 			return err
 		}
 		found = []figure{
-			{Name: fmt.Sprintf("additional goroutines with %d idle groups", groups), Value: goroutines[1] - goroutines[0], Note: fmt.Sprintf("%.0f without groups", goroutines[0])},
+			{
+				Name: fmt.Sprintf("additional goroutines with %d idle groups", groups), Value: goroutines[1] - goroutines[0],
+				Note: fmt.Sprintf("%.0f without groups", goroutines[0]),
+			},
 			{Name: "memory of each idle group", Value: (bytes[1] - bytes[0]) / groups / 1024, Unit: "KiB"},
 		}
 		return nil
@@ -161,7 +164,8 @@ func measureLoading(ctx context.Context, b *bench) (found []figure, err error) {
 			return err
 		}
 		found = []figure{{
-			Name: fmt.Sprintf("time until a restarted coordinator has loaded %d offsets", groups*offsetsEach), Value: time.Since(m.Process().Begun()).Seconds(), Unit: "s",
+			Name:  fmt.Sprintf("time until a restarted coordinator has loaded %d offsets", groups*offsetsEach),
+			Value: time.Since(m.Process().Begun()).Seconds(), Unit: "s",
 			Note: "from the start of the broker to the first answer",
 		}}
 		return nil
@@ -223,7 +227,10 @@ func measureLag(ctx context.Context, b *bench) (found []figure, err error) {
 			}
 			worst = max(worst, math.Abs(shown-time.Since(acknowledged[at]).Seconds()))
 		}
-		found = []figure{{Name: "largest error of LAG-SECONDS", Value: worst, Unit: "s", Note: fmt.Sprintf("compared at %d of %d records", positions, len(acknowledged))}}
+		found = []figure{{
+			Name: "largest error of LAG-SECONDS", Value: worst, Unit: "s",
+			Note: fmt.Sprintf("compared at %d of %d records", positions, len(acknowledged)),
+		}}
 		return nil
 	})
 	return found, err

@@ -51,7 +51,8 @@ func joinScenario() scenario {
 
 func (r *joinReport) write(w io.Writer) {
 	fmt.Fprintln(w, "three brokers\tmedian\tlargest\tsamples")
-	fmt.Fprintf(w, "time from the simultaneous start of all three until all are ready\t%s\t%s\t%d\n", short(r.Together.P50), short(r.Together.Max), r.Together.N)
+	fmt.Fprintf(w, "time from the simultaneous start of all three until all are ready\t%s\t%s\t%d\n",
+		short(r.Together.P50), short(r.Together.Max), r.Together.N)
 	fmt.Fprintf(w, "time from the start of one more broker until all list it\t%s\t%s\t%d\n", short(r.Joined.P50), short(r.Joined.Max), r.Joined.N)
 }
 

@@ -23,9 +23,10 @@
 // Each scenario builds Troupe and starts brokers with free ports on temporary directories.
 //
 //	scenario.go   a scenario as a command, with its report as a table or as JSON
-//	compare.go    runs the compared systems in turns, by rules that make the comparison fair
+//	compare.go    the rules that make a comparison fair; runner.go runs the systems in turns, after warm_up.go has warmed them up
+//	sample.go     the quantities of one run
 //	workload.go   describes a load; produce.go, consume.go, latency.go and silence.go run and measure it
-//	system.go     the brokers under load
+//	system.go     the brokers under load; topics.go creates and deletes their topics
 //	client_*.go   client libraries
 //	batches.go    producers and consumers that need little CPU time, for measurements that depend only on the brokers
 package main
@@ -45,8 +46,9 @@ func main() {
 	defer stop()
 	root := &cobra.Command{Use: "load", Short: "Measure brokers with real clients", SilenceUsage: true, SilenceErrors: true}
 	for _, s := range []scenario{
-		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorScenario(), streamsScenario(), sharesScenario(), sideBySideScenario(),
-		regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(), failoverScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorScenario(), streamsScenario(),
+		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
+		failoverScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

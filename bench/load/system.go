@@ -4,14 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
-	"strings"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
@@ -67,6 +61,21 @@ func (s *system) close() {
 	os.RemoveAll(s.data) //nolint:errcheck // the parent directory is removed at the end of the run
 }
 
+// restartKilled starts each broker again that has ended.
+func (s *system) restartKilled(ctx context.Context) error {
+	for i, p := range s.processes {
+		if p.Alive() {
+			continue
+		}
+		next, err := p.StartAgain(ctx)
+		if err != nil {
+			return err
+		}
+		s.processes[i] = next
+	}
+	return nil
+}
+
 // explain adds the last log lines of the brokers to an error. If the process s.otherClients has ended, explain returns an error even if
 // err is nil.
 func (s *system) explain(err error) error {
@@ -113,25 +122,33 @@ func (b builds) troupeStarter(brokers int, durable bool, flags ...string) starte
 	}
 }
 
-// kafkaStarter returns a function that starts Apache Kafka. Each of the settings is a KEY=VALUE for all brokers.
-func (b builds) kafkaStarter(brokers int, durable bool, settings ...string) starter {
+// kafkaStarter returns a function that starts Apache Kafka. If durable is set, all topics are synced before each acknowledgement,
+// also the internal ones.
+func (b builds) kafkaStarter(brokers int, durable bool) starter {
+	// With Kafka's defaults, deleteTopics would have to wait for a minute.
+	settings := []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}
+	if durable {
+		settings = append(settings, "log.flush.interval.messages=1")
+	}
 	return func(ctx context.Context) (*system, error) {
 		data, err := os.MkdirTemp(b.work, "kafka-")
 		if err != nil {
 			return nil, err
 		}
-		// With Kafka's defaults, deleteTopic would have to wait for a minute.
-		deleteSoon := []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}
-		nodes, err := b.kafka.Start(ctx, data, brokers, append(deleteSoon, settings...)...)
+		nodes, err := b.kafka.Start(ctx, data, brokers, settings...)
 		if err != nil {
 			return nil, err
 		}
-		var configs map[string]*string
-		if durable {
-			configs = map[string]*string{"flush.messages": new("1")}
-		}
-		return newSystem(data, configs, nodes...), nil
+		return newSystem(data, nil, nodes...), nil
 	}
+}
+
+// besideKafka returns c with Apache Kafka as its base and Troupe as its other side. Both keep running through all rounds. The
+// flags are for Troupe.
+func (b builds) besideKafka(c comparison, with client, brokers int, durable bool, flags ...string) comparison {
+	c.base = side{name: "Kafka " + b.kafka.Version, client: with, start: b.kafkaStarter(brokers, durable), leastWarmUp: leastWarmUpOfJVM}
+	c.tests = []side{{name: "Troupe", client: with, start: b.troupeStarter(brokers, durable, flags...), leastWarmUp: leastWarmUpOfGo}}
+	return c
 }
 
 // systemOf returns a running cluster as a system. If durable is set, its brokers acknowledge the records of new topics after the fsync.
@@ -189,104 +206,4 @@ func startFloor(ctx context.Context, binary, work string, durable bool) (*system
 		return nil, err
 	}
 	return newSystem(data, nil, p), nil
-}
-
-// createTopic creates the topic of a workload, unless it exists, and waits until all partitions have a leader.
-func createTopic(ctx context.Context, s *system, w workload) error {
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
-	defer cancel()
-	client, err := s.dial()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	admin := kadm.NewClient(client)
-	admin.SetTimeoutMillis(120_000) // enough for 10,000 partitions on a busy machine
-	_, err = admin.CreateTopic(ctx, w.partitions, w.replicas, s.configs, w.topic)
-	if errors.Is(err, kerr.PolicyViolation) {
-		err = createInSteps(ctx, admin, s, w)
-	}
-	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", w.topic, err)
-	}
-	for {
-		if listed, err := admin.ListTopics(ctx, w.topic); err == nil && len(listed[w.topic].Partitions) >= int(w.partitions) && hasLeaders(listed[w.topic]) {
-			return nil
-		}
-		if err := testbed.Sleep(ctx, 10*time.Millisecond); err != nil {
-			return fmt.Errorf("topic %s lacks partitions or leaders: %w", w.topic, err)
-		}
-	}
-}
-
-// createInSteps creates a topic with several requests, because Kafka refuses requests for 10,000 partitions.
-func createInSteps(ctx context.Context, admin *kadm.Client, s *system, w workload) error {
-	const step = 5000
-	_, err := admin.CreateTopic(ctx, min(w.partitions, step), w.replicas, s.configs, w.topic)
-	for n := int32(step); err == nil && n < w.partitions; n += step {
-		var grown kadm.CreatePartitionsResponses
-		if grown, err = admin.UpdatePartitions(ctx, int(min(w.partitions, n+step)), w.topic); err == nil {
-			err = grown.Error()
-		}
-	}
-	return err
-}
-
-// deleteTopic deletes a topic, and waits until the brokers have removed its files. Troupe and Kafka remove them only after their answer.
-// Without the wait, this work would count as CPU time of the next measurement, and the memory of the files would not be free yet.
-func deleteTopic(ctx context.Context, s *system, topic string) error {
-	client, err := s.dial()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	deleted, err := kadm.NewClient(client).DeleteTopic(ctx, topic)
-	if err = errors.Join(err, deleted.Err); err != nil {
-		return fmt.Errorf("delete topic %s: %w", topic, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for hasPartitionsOf(s.data, topic) {
-		if err := testbed.Sleep(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("the brokers have not removed the files of topic %s: %w", topic, err)
-		}
-	}
-	return nil
-}
-
-// hasPartitionsOf reports whether any partition of the topic still has files below dir.
-func hasPartitionsOf(dir, topic string) (found bool) {
-	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // files may disappear during the walk
-		if found = strings.HasPrefix(filepath.Base(path), topic+"-"); found {
-			return fs.SkipAll
-		}
-		return nil
-	})
-	return found
-}
-
-func hasLeaders(topic kadm.TopicDetail) bool {
-	for _, p := range topic.Partitions {
-		if p.Err != nil || p.Leader < 0 {
-			return false
-		}
-	}
-	return topic.Err == nil && len(topic.Partitions) > 0
-}
-
-// writeToEach writes a record to each partition of a topic. The first record creates the files of a partition.
-func writeToEach(ctx context.Context, s *system, w workload) error {
-	client, err := s.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	records := make([]*kgo.Record, w.partitions)
-	for n := range records {
-		records[n] = &kgo.Record{Topic: w.topic, Partition: int32(n), Value: []byte("first")}
-	}
-	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return fmt.Errorf("write to each partition: %w", err)
-	}
-	return nil
 }

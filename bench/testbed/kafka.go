@@ -21,13 +21,14 @@ type Kafka struct {
 }
 
 // BuildKafka builds the Java programs of bench/clients, for which Maven downloads Apache Kafka. The nodes of the returned
-// Kafka use the heap size and the garbage collector that Kafka's own start script sets.
+// Kafka use the heap size and the other options of the JVM that Kafka's own start script sets.
 func BuildKafka(ctx context.Context) (Kafka, error) {
 	java, err := BuildJava(ctx)
 	if err != nil {
 		return Kafka{}, err
 	}
-	return KafkaIn(java, "-Xmx1G", "-Xms1G", "-XX:+UseG1GC")
+	return KafkaIn(java, "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
 }
 
 // KafkaIn returns the installation in a directory that BuildJava has returned.

@@ -81,13 +81,14 @@ func BrokerArgs(data string, extra ...string) []string {
 
 // Process is a running broker.
 type Process struct {
-	cmd    *exec.Cmd
-	ready  map[string]string
-	begun  time.Time
-	stderr *tail
-	log    *os.File // file with the name Command.LogFile, or nil
-	ended  chan struct{}
-	err    error // result of cmd.Wait; valid once the process has ended
+	command Command
+	cmd     *exec.Cmd
+	ready   map[string]string
+	begun   time.Time
+	stderr  *tail
+	log     *os.File // file with the name Command.LogFile, or nil
+	ended   chan struct{}
+	err     error // result of cmd.Wait; valid once the process has ended
 }
 
 // Command describes how to start a broker.
@@ -109,7 +110,7 @@ func StartProcess(ctx context.Context, binary string, args ...string) (*Process,
 // Start starts the broker and returns when it serves clients.
 func (c Command) Start(ctx context.Context) (*Process, error) {
 	line := slices.Concat(c.Inside, []string{c.Binary}, c.Args)
-	p := &Process{cmd: exec.Command(line[0], line[1:]...), stderr: &tail{limit: logBytes}, ended: make(chan struct{})}
+	p := &Process{command: c, cmd: exec.Command(line[0], line[1:]...), stderr: &tail{limit: logBytes}, ended: make(chan struct{})}
 	p.cmd.Stderr = p.stderr
 	if c.LogFile != "" {
 		file, err := os.OpenFile(c.LogFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -125,6 +126,9 @@ func (c Command) Start(ctx context.Context) (*Process, error) {
 	}
 	return p, nil
 }
+
+// StartAgain starts another process with the command of p, which must have ended.
+func (p *Process) StartAgain(ctx context.Context) (*Process, error) { return p.command.Start(ctx) }
 
 func (p *Process) start(ctx context.Context, limit time.Duration) error {
 	p.cmd.SysProcAttr = endWithParent()

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/troupe-mq/troupe/bench/measure"
+)
+
+const (
+	warmUpStep    = 5 * time.Second // shortest time over which the warm-up measures the CPU time
+	longestWarmUp = 3 * time.Minute
+
+	// A JVM compiles in bursts, and its CPU time can stay level between two of them. So its warm-up has a larger minimum.
+	leastWarmUpOfJVM = time.Minute
+	leastWarmUpOfGo  = 3 * warmUpStep
+)
+
+// warmUp repeats the workload until the CPU time of the brokers has stopped falling. All runs have the same number of records,
+// so the CPU time of a run stands for the CPU time per record.
+func (r *runner) warmUp(ctx context.Context, progress io.Writer, with sampler) error {
+	var perRun []float64 // for each step
+	for spent := time.Duration(0); !isWarm(perRun, spent, r.leastWarmUp); {
+		runs := 0
+		cost, err := measureCost(r.kept.pids(), nil, func() (err error) {
+			for begun := time.Now(); err == nil && time.Since(begun) < warmUpStep; runs++ {
+				_, err = r.sample(ctx, with)
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("warm up: %w", err)
+		}
+		spent += cost.Elapsed
+		perRun = append(perRun, millis(cost.Broker)/float64(runs))
+		fmt.Fprintf(progress, "  after %s: %s ms of broker CPU for a run\n", spent.Round(time.Second), number(perRun[len(perRun)-1]))
+	}
+	return nil
+}
+
+// isWarm reports whether a warm-up may end after the given time, of which cpu has the CPU time per run in each step. The CPU time
+// has stopped falling if its median in the last third of the steps is at most 3 % below that in the third before.
+func isWarm(cpu []float64, spent, least time.Duration) bool {
+	if spent >= longestWarmUp {
+		return true
+	}
+	n, third := len(cpu), len(cpu)/3
+	if spent < least || third == 0 {
+		return false
+	}
+	before, now := measure.NewSpread(cpu[n-2*third:n-third]), measure.NewSpread(cpu[n-third:])
+	return now.Median >= 0.97*before.Median
+}
