@@ -306,11 +306,20 @@ func (b *Broker) createAndRegister(ctx context.Context) error {
 		if err = cmp.Or(err, registered.Err); err != nil {
 			return fmt.Errorf("register broker %d: %w", b.cfg.ID, err)
 		}
-		if registration.RaftID == b.controller.CurrentRaftID() { // otherwise the metadata log was replaced meanwhile
+		// A former only voter on an older disk leads until it notices the other voters. What it registers never reaches their log.
+		inImage, _ := b.sys.Image.Load().Registration(b.cfg.ID)
+		logReplaced := registration.RaftID != b.controller.CurrentRaftID()
+		if inImage.Incarnation == registration.Incarnation && !logReplaced {
 			return nil
+		}
+		if !b.sys.Pause(ctx, registerPause) {
+			return fmt.Errorf("register broker %d: %w", b.cfg.ID, wire.RequestTimedOut)
 		}
 	}
 }
+
+// registerPause is the time until a broker repeats a registration that has had no effect.
+const registerPause = 10 * time.Millisecond
 
 // abortTimeout is the time limit for stopping a broker whose start has failed.
 const abortTimeout = 10 * time.Second

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -343,6 +344,33 @@ func TestFounderOnDiskFromItsTimeAsOnlyVoterRejoins(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A founder on an older disk may confirm a registration that the log of the cluster never gets. In this test, the network
+// replaces the first registration by a repetition of the former one, which the controller confirms without writing an entry.
+func TestBrokerRegistersAgainIfTheLogLacksItsConfirmedRegistration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := startCluster(t, 2)
+		defer cl.end()
+		former := cl.members[2].cfg.Incarnation
+		cl.kill(2)
+		var replaced atomic.Bool
+		cl.net.lose(func(_ wire.BrokerID, message any) bool {
+			if p, ok := message.(*wire.Propose); ok {
+				command, _ := metadata.DecodeCommand(p.Command)
+				if r, ok := command.(metadata.RegisterBroker); ok && !replaced.Swap(true) {
+					r.Incarnation = former
+					p.Command = metadata.EncodeCommand(r)
+				}
+			}
+			return false
+		})
+		cl.start(2)
+		if !replaced.Load() {
+			t.Fatal("the network has seen no registration, want one")
+		}
+		cl.awaitReady()
+	})
 }
 
 // startAgainIfOutdated starts a broker. If the parameter "may" is true, the broker may end once with ErrOutdatedMetadata.
