@@ -205,7 +205,8 @@ func (c *Client) askLocal(ctx context.Context, command metadata.Command) propose
 func (c *Client) askRemote(ctx context.Context, broker wire.BrokerID, command metadata.Command) proposed {
 	encoded := metadata.EncodeCommand(command)
 	if len(encoded) > metadata.MaxCommandBytes {
-		return proposed{err: wire.Errorf(wire.InvalidRequest, "the request takes %d bytes, more than the limit of %d: split it into smaller ones", len(encoded), metadata.MaxCommandBytes)}
+		return proposed{err: wire.Errorf(wire.InvalidRequest, "the request takes %d bytes, more than the limit of %d: split it into smaller ones",
+			len(encoded), metadata.MaxCommandBytes)}
 	}
 	reply := make(chan proposed, 1)
 	id := c.proposals.Add(1)

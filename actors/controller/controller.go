@@ -309,7 +309,8 @@ func (c *controller) onPropose(ctx actor.Context, msg *propose) {
 	case c.ended || !c.leading && !c.alone():
 		msg.refuse(ctx, wire.NotController)
 	case len(c.held) >= maxHeldCommands:
-		msg.refuse(ctx, wire.Errorf(wire.ThrottlingQuotaExceeded, "the controller already has %d waiting changes of the metadata: try again later", len(c.held)))
+		msg.refuse(ctx, wire.Errorf(wire.ThrottlingQuotaExceeded,
+			"the controller already has %d waiting changes of the metadata: try again later", len(c.held)))
 	default:
 		c.held = append(c.held, msg)
 		c.decideHeld(ctx)

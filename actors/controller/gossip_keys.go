@@ -158,7 +158,8 @@ func (r *KeyRotation) step(ctx context.Context, req wire.RotateGossipKey, step *
 	rings := r.ask(ctx, brokers, step)
 	for _, ring := range rings {
 		if ring.Err != nil {
-			return nil, wire.Errorf(wire.Code(ring.Err), "broker %d could not carry out the step %q: %s", ring.Broker, step.Action, cmp.Or(wire.Sentence(ring.Err), ring.Err.Error()))
+			return nil, wire.Errorf(wire.Code(ring.Err), "broker %d could not carry out the step %q: %s",
+				ring.Broker, step.Action, cmp.Or(wire.Sentence(ring.Err), ring.Err.Error()))
 		}
 	}
 	return rings, nil

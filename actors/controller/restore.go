@@ -131,7 +131,8 @@ func (c *controller) restoreSnapshot(from *storage.WALSnapshot) error {
 		return fmt.Errorf("read the snapshot of the metadata: %w", err)
 	}
 	if snapshot.GetMetadata().GetIndex() != from.Index {
-		return fmt.Errorf("read the snapshot of the metadata: the snapshot has index %d, but its file has index %d", snapshot.GetMetadata().GetIndex(), from.Index)
+		return fmt.Errorf("read the snapshot of the metadata: the snapshot has index %d, but its file has index %d",
+			snapshot.GetMetadata().GetIndex(), from.Index)
 	}
 	return c.takeSnapshot(snapshot)
 }

@@ -96,7 +96,7 @@ func since(interval int64, samples []wire.Sample) []wire.Sample {
 func (o *Observer) followBrokers() {
 	o.Sys.Every(followInterval, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), answerTime)
-		// o.ask() stores the samples. After an error, the next request asks for the same samples again.
+		// o.ask stores the samples. After an error, the next request asks for the same samples again.
 		askAll(o.Sys.Image.Load().Brokers(), func(broker wire.Broker) (*wire.BrokerReport, error) {
 			return o.ask(ctx, broker, wire.ReportRequest{OnlyHistory: true})
 		})

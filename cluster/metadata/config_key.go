@@ -54,8 +54,8 @@ type Update int8
 // The update modes of broker keys.
 //
 // Kafka: a key with the mode cluster-wide can also be set for one broker. Troupe's mode ClusterWide does not allow that, so most
-// of these keys are PerBroker in Troupe. Only min.insync.replicas and unclean.leader.election.enable are ClusterWide, because all
-// brokers must agree on their values.
+// of these keys are PerBroker in Troupe. Of Kafka's keys, only min.insync.replicas and unclean.leader.election.enable are ClusterWide,
+// because all brokers must agree on their values.
 const (
 	ReadOnly    Update = iota // only by a restart of the broker
 	PerBroker                 // at any time, for one broker or for all

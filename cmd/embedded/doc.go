@@ -7,7 +7,7 @@
 //	}
 //
 // Any Kafka client can use the addresses, and so can package wire/client. The brokers are the same as those of the command
-// "troupe broker", and listen at free ports of the loopback interface. One broker starts in a few milliseconds, and three brokers in 0.2 s.
+// "troupe broker", and listen at free ports of the loopback interface.
 // Tests can run in parallel, and each can have several clusters.
 //
 // # Faults

@@ -35,7 +35,8 @@ const (
 	keyDropped                // without effect, and not kept
 )
 
-// checkKey returns what the broker does with a key, and the value in the form that the broker keeps. An unknown key and an invalid value are errors.
+// checkKey returns what the broker does with a key, and the value in the form that the broker keeps.
+// An invalid value is an error. So is an unknown key, unless it belongs to a family of keys that the broker drops.
 func checkKey(key, value string) (keyUse, string, error) {
 	known, ok := metadata.LookupBrokerKey(key)
 	if !ok && isOfFamily(key) {
