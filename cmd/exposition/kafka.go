@@ -52,6 +52,25 @@ func (p *page) kafka(d *data) {
 	}
 	p.one("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that this broker cannot use.", float64(offline))
 
+	p.topicCounters(d)
+
+	const connections = "kafka_server_socket_server_metrics_connection_count"
+	p.head(connections, gauge, "Open connections of clients, by protocol: Kafka's or Troupe's own.")
+	p.series(connections, labels("listener", "kafka"), d.own.sum("troupe_kafka_connections"))
+	p.series(connections, labels("listener", "troupe"), d.own.sum("troupe_native_connections"))
+	const idle = "Share of the processors that the broker did not use in the last seconds: Troupe has no threads for this task alone."
+	p.one("kafka_network_socketserver_networkprocessoravgidle_percent", idle, d.idle)
+	p.one("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", idle, d.idle)
+	if d.disk.known {
+		p.one("kafka_server_kafkaserver_linux_disk_read_bytes", "Bytes that the process has read from disks.", float64(d.disk.read))
+		p.one("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes that the process has written to disks.", float64(d.disk.written))
+	}
+	p.raft(d)
+	p.jvm(d)
+}
+
+// topicCounters writes Kafka's counters of the traffic of each topic.
+func (p *page) topicCounters(d *data) {
 	for _, m := range []struct {
 		name, help string
 		value      func(*wire.TopicFigures) int64
@@ -71,20 +90,6 @@ func (p *page) kafka(d *data) {
 			return labels("topic", d.Topics[i].Topic), float64(m.value(&d.Topics[i])), served(&d.Topics[i])
 		})
 	}
-
-	const connections = "kafka_server_socket_server_metrics_connection_count"
-	p.head(connections, gauge, "Open connections of clients, by protocol: Kafka's or Troupe's own.")
-	p.series(connections, labels("listener", "kafka"), d.own.sum("troupe_kafka_connections"))
-	p.series(connections, labels("listener", "troupe"), d.own.sum("troupe_native_connections"))
-	const idle = "Share of the processors that the broker did not use in the last seconds: Troupe has no threads for this task alone."
-	p.one("kafka_network_socketserver_networkprocessoravgidle_percent", idle, d.idle)
-	p.one("kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent", idle, d.idle)
-	if d.disk.known {
-		p.one("kafka_server_kafkaserver_linux_disk_read_bytes", "Bytes that the process has read from disks.", float64(d.disk.read))
-		p.one("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes that the process has written to disks.", float64(d.disk.written))
-	}
-	p.raft(d)
-	p.jvm(d)
 }
 
 // raft writes Kafka's metrics of the metadata log and its voters.
