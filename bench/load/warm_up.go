@@ -14,7 +14,7 @@ const (
 	longestWarmUp = 3 * time.Minute
 
 	// A JVM compiles in bursts, and its CPU time can stay level between two of them. So its warm-up has a larger minimum.
-	leastWarmUpOfJVM = time.Minute
+	leastWarmUpOfJVM = 90 * time.Second
 	leastWarmUpOfGo  = 3 * warmUpStep
 )
 
