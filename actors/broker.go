@@ -300,7 +300,7 @@ func (b *Broker) createAndRegister(ctx context.Context) error {
 		}
 	}
 	registration := b.cfg.Registration
-	for {
+	for pause := firstRegisterPause; ; pause = min(2*pause, maxRegisterPause) {
 		registration.RaftID = b.controller.CurrentRaftID()
 		registered, err := controller.AskFor[metadata.RegisteredBroker](ctx, b.client, registration)
 		if err = cmp.Or(err, registered.Err); err != nil {
@@ -312,14 +312,17 @@ func (b *Broker) createAndRegister(ctx context.Context) error {
 		if inImage.Incarnation == registration.Incarnation && !logReplaced {
 			return nil
 		}
-		if !b.sys.Pause(ctx, registerPause) {
-			return fmt.Errorf("register broker %d: %w", b.cfg.ID, wire.RequestTimedOut)
+		if !b.sys.Pause(ctx, pause) {
+			return fmt.Errorf("register broker %d: the metadata log lacks the confirmed registration: %w", b.cfg.ID, wire.RequestTimedOut)
 		}
 	}
 }
 
-// registerPause is the time until a broker repeats a registration that has had no effect.
-const registerPause = 10 * time.Millisecond
+// Pauses before a broker repeats a registration that has had no effect.
+const (
+	firstRegisterPause = 10 * time.Millisecond
+	maxRegisterPause   = time.Second
+)
 
 // abortTimeout is the time limit for stopping a broker whose start has failed.
 const abortTimeout = 10 * time.Second
