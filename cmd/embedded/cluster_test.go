@@ -187,9 +187,13 @@ func TestSettingsOfOneBrokerOverrideThoseOfAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer k.Close()
-	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), k.SeedBrokers()[0])
-	if err != nil {
-		t.Fatal(err)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	metadata := new(kmsg.MetadataResponse)
+	for len(metadata.Brokers) < 2 { // broker 2 is listed only once it is unfenced
+		if metadata, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, k.SeedBrokers()[0]); err != nil {
+			t.Fatal(err)
+		}
 	}
 	var racks []string
 	for _, b := range metadata.Brokers {
