@@ -16,7 +16,9 @@ import (
 //   - All systems have the same workload, file system and durability. They also have the same client, except where the comparison
 //     is about clients, the native listener or transactions. Where three replicas are compared with one, they get a third of the records.
 //   - In a comparison with Kafka, all systems keep running through all rounds, and are warmed up before the first one
-//     (warm_up.go). A new JVM would spend most of a round in its compiler. Otherwise each run starts new processes.
+//     (warm_up.go). A new JVM would spend most of a round in its compiler. Only a broker that a load has killed starts again, cold.
+//     Clients in Java, and the second cluster of the scenario "mirror", are new in each run, on both sides alike.
+//   - In the other comparisons, each run starts new processes, unless the side asks for a warm-up.
 //   - Each run writes at most 1.2 GB, which are removed afterwards. The page cache can then reuse the memory of earlier runs. With
 //     more data, it would also need memory that the kernel has never used, and each write would take several times longer.
 //   - The order alternates (A B, B A, A B), so that a disturbance of some seconds affects all systems. A round is one run on each

@@ -17,7 +17,8 @@ func (f *failover) strike(ctx context.Context, number int) error {
 	if err := f.awaitPreferredLeaders(ctx); err != nil {
 		return err
 	}
-	if err := testbed.Sleep(ctx, time.Duration(200+rand.IntN(600))*time.Millisecond); err != nil {
+	// The pauses differ, so that faults meet different phases of the brokers' timers. They are the same in each run.
+	if err := testbed.Sleep(ctx, time.Duration(200+number*371%600)*time.Millisecond); err != nil {
 		return err
 	}
 	victim, err := f.victim(ctx)

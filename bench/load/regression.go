@@ -12,7 +12,7 @@ import (
 // regressionScenario compares the broker's CPU time per record with that of another version. Both brokers run at the same time and get the same
 // small loads in turns, so that other work on the machine affects both.
 func regressionScenario() scenario {
-	before, rounds, limit := "", 70, 1.25 // for the noise of the ratio, see bench/RESULTS.md
+	before, rounds, limit := "", 70, 1.25 // the limit is well above the noise, which --before shows for the same binary
 	return scenario{
 		name: "regression", short: "Compare the CPU time of a broker with that of another version",
 		long:    "The command fails if this version needs more CPU time per record than the limit allows.",

@@ -11,7 +11,7 @@ import (
 
 const (
 	warmUpStep    = 5 * time.Second // shortest time over which the warm-up measures the CPU time
-	longestWarmUp = 3 * time.Minute
+	longestWarmUp = 3 * time.Minute // no step begins later
 
 	// A JVM compiles in bursts, and its CPU time can stay level between two of them. So its warm-up has a larger minimum.
 	leastWarmUpOfJVM = 90 * time.Second
@@ -22,7 +22,11 @@ const (
 // so the CPU time of a run stands for the CPU time per record.
 func (r *runner) warmUp(ctx context.Context, progress io.Writer, with sampler) error {
 	var perRun []float64 // for each step
-	for spent := time.Duration(0); !isWarm(perRun, spent, r.leastWarmUp); {
+	for spent := time.Duration(0); spent < r.leastWarmUp || isFalling(perRun); {
+		if spent >= longestWarmUp {
+			fmt.Fprintln(progress, "  the warm-up has reached its time limit, although the CPU time may still fall")
+			break
+		}
 		runs := 0
 		cost, err := measureCost(r.kept.pids(), nil, func() (err error) {
 			for begun := time.Now(); err == nil && time.Since(begun) < warmUpStep; runs++ {
@@ -40,16 +44,13 @@ func (r *runner) warmUp(ctx context.Context, progress io.Writer, with sampler) e
 	return nil
 }
 
-// isWarm reports whether a warm-up may end after the given time, of which cpu has the CPU time per run in each step. The CPU time
-// has stopped falling if its median in the last third of the steps is at most 3 % below that in the third before.
-func isWarm(cpu []float64, spent, least time.Duration) bool {
-	if spent >= longestWarmUp {
+// isFalling reports whether the CPU times of the steps may still fall. They have stopped falling if their median in the last third
+// of the steps is at most 3 % below that in the third before.
+func isFalling(cpu []float64) bool {
+	n, third := len(cpu), len(cpu)/3
+	if third == 0 {
 		return true
 	}
-	n, third := len(cpu), len(cpu)/3
-	if spent < least || third == 0 {
-		return false
-	}
 	before, now := measure.NewSpread(cpu[n-2*third:n-third]), measure.NewSpread(cpu[n-third:])
-	return now.Median >= 0.97*before.Median
+	return now.Median < 0.97*before.Median
 }

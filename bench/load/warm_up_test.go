@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed/kafkastreams"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -13,21 +12,18 @@ import (
 
 func TestWarmUpEndsWhenCPUTimeHasStoppedFalling(t *testing.T) {
 	for _, c := range []struct {
-		name  string
-		cpu   []float64
-		spent time.Duration
-		want  bool
+		name string
+		cpu  []float64
+		want bool
 	}{
-		{"not begun", nil, 0, false},
-		{"level", []float64{900, 300, 100, 101, 99, 100}, time.Minute, true},
-		{"level, before the least time", []float64{100, 100, 100}, 59 * time.Second, false},
-		{"level, too few steps", []float64{100, 100}, 2 * time.Minute, false},
-		{"falls by 2 % in each step", []float64{100, 98, 96, 94, 92, 90}, time.Minute, false},
-		{"falls, with one disturbed step", []float64{200, 180, 160, 140, 120, 110, 100, 90, 300}, time.Minute, false},
-		{"still falls after three minutes", []float64{300, 200, 100}, 3 * time.Minute, true},
+		{"not begun", nil, true},
+		{"level", []float64{900, 300, 100, 101, 99, 100}, false},
+		{"level, too few steps", []float64{100, 100}, true},
+		{"falls by 2 % in each step", []float64{100, 98, 96, 94, 92, 90}, true},
+		{"falls, with one disturbed step", []float64{200, 180, 160, 140, 120, 110, 100, 90, 300}, true},
 	} {
-		if got := isWarm(c.cpu, c.spent, time.Minute); got != c.want {
-			t.Errorf("%s: isWarm(%v, %s) = %t, want %t", c.name, c.cpu, c.spent, got, c.want)
+		if got := isFalling(c.cpu); got != c.want {
+			t.Errorf("%s: isFalling(%v) = %t, want %t", c.name, c.cpu, got, c.want)
 		}
 	}
 }
