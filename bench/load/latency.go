@@ -95,7 +95,8 @@ type latencyReader struct {
 }
 
 func startReader(ctx context.Context, c client, s *system, w workload, want int, begun time.Time) (*latencyReader, error) {
-	reader, err := c.newConsumer(s, w, true)
+	// A consumer that looks for the end of the topic may find it late, and miss records. So only old records are skipped.
+	reader, err := c.newConsumer(s, w, w.oldBytes > 0)
 	if err != nil {
 		return nil, err
 	}
