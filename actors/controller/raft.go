@@ -51,6 +51,9 @@ func (c *controller) onPump(ctx actor.Context) {
 
 // transmit sends a message to another voter, and reports to the raft node if that fails.
 func (c *controller) transmit(m *raftpb.Message) {
+	if c.repeatsRejection(m) {
+		return
+	}
 	sent := c.send(m)
 	switch {
 	case m.GetType() == raftpb.MsgSnap:

@@ -30,6 +30,31 @@ type witnessing struct {
 	// awaited lists the brokers whose positions an only voter wants to see before it leads.
 	awaited []wire.BrokerID
 	until   time.Time // end of that wait
+
+	rejected   rejection // last rejection of entries that was sent
+	rejectedAt time.Time
+}
+
+// rejection identifies a message with which a follower rejects entries that do not continue its log.
+type rejection struct{ term, index, hint uint64 }
+
+// rejectionPause is the shortest time between two equal rejections.
+const rejectionPause = 10 * time.Millisecond
+
+// repeatsRejection reports whether m equals a rejection that was just sent. A leader of an older version does not say what
+// it remembers of this log. If the log is short, the leader answers each rejection with the same entries. Both would
+// repeat this without a pause, until a heartbeat shows that the log is short (checkLeader).
+func (c *controller) repeatsRejection(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgAppResp || !m.GetReject() {
+		return false
+	}
+	w, now := &c.witnessing, c.cfg.now()
+	r := rejection{term: m.GetTerm(), index: m.GetIndex(), hint: m.GetRejectHint()}
+	if since := now.Sub(w.rejectedAt); r == w.rejected && since >= 0 && since < rejectionPause {
+		return true
+	}
+	w.rejected, w.rejectedAt = r, now
+	return false
 }
 
 // witnessPatience is how long a starting only voter waits for the positions of the other brokers in its metadata. Its log
