@@ -40,6 +40,11 @@ type Balance struct {
 	PinnedLeftOut int
 }
 
+// Allows reports whether the controller may begin moves with a goal, in its present mode and metadata version.
+func (b *Balance) Allows(goal BalanceGoal) bool {
+	return !b.NeedsUpgrade && (b.Mode == "full" || goal == GoalDrain || goal == GoalRepair && b.Mode == "repair")
+}
+
 // BrokerShare compares what a broker has now with its share. A broker that is draining or gone has a share of zero.
 type BrokerShare struct {
 	Broker   BrokerID
@@ -105,8 +110,10 @@ const (
 // BalanceBlocker is a reason why moves do not begin or do not advance. In a dry run it can also be a warning, such as
 // that partitions would lose a rack.
 type BalanceBlocker struct {
-	Why  string        // one sentence without a full stop, which also says what to do if an operator has to act
-	Wait time.Duration // time after which the blocker ends by itself; 0 if it does not, or if the time is unknown
+	Kind     string        // cause as a word for programs, such as "settle" or "no-room"
+	Alarming bool          // an operator has to act; other blockers end by themselves, or are the operator's choice
+	Why      string        // text for people, beginning in lower case and without the last full stop
+	Wait     time.Duration // time after which the blocker ends by itself; 0 if it does not, or if the time is unknown
 }
 
 // ReleaseTopics lets the planner move the partitions of pinned topics again. It is idempotent. If a topic does not

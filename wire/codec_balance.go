@@ -41,6 +41,8 @@ func (m *BalanceMove) fields(c *codec) {
 }
 
 func (m *BalanceBlocker) fields(c *codec) {
+	text(c, &m.Kind)
+	c.bool(&m.Alarming)
 	text(c, &m.Why)
 	c.millis(&m.Wait)
 }
