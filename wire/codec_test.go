@@ -92,10 +92,10 @@ func samples() map[string]Message {
 		"elect all leaders":     &ElectLeaders{},
 		"alter reassignments":   &AlterReassignments{SameFactor: true, Partitions: []Reassignment{{Topic: "a", Partition: 1, Replicas: []BrokerID{3, 2}}, {Topic: "b", Partition: 2}, {Topic: "c", Replicas: []BrokerID{}}}},
 		"partition outcomes":    &PartitionOutcomes{Partitions: []PartitionOutcome{{Topic: "a", Partition: 1}, {Topic: "b", Partition: 2, Err: refused}}},
-		"remove broker":         &RemoveBroker{Broker: 3, Cancel: true},
+		"remove broker":         &RemoveBroker{Broker: 3, Cancel: true, Rate: 1 << 33},
 		"finish upgrade":        &FinishUpgrade{DryRun: true},
 		"upgrade progress":      &UpgradeProgress{From: 2, To: 3, Behind: []BrokerID{1, 300}},
-		"removed broker":        &RemovedBroker{Left: 7, Moving: 5, Done: true},
+		"removed broker":        &RemovedBroker{Left: 7, Moving: 5, Done: true, Automatic: true},
 		"gossip keys":           &GossipKeyList{Brokers: []GossipKeys{{Broker: 1, Fingerprints: []string{"a", "b"}}, {Broker: 2, Err: refused}}},
 		"rotate gossip key":     &RotateGossipKey{Without: true},
 		"gossip key step":       &GossipKeyStep{Action: ForgetGossipKeys, Key: GossipKey{1, 2, 3}, Fingerprints: []string{"a"}},
@@ -107,6 +107,7 @@ func samples() map[string]Message {
 	maps.Copy(all, browseSamples())
 	maps.Copy(all, explainSamples())
 	maps.Copy(all, shareSamples())
+	maps.Copy(all, balanceSamples())
 	return all
 }
 
