@@ -95,6 +95,8 @@ type ClusterDescription struct {
 	ClusterID string
 	Brokers   []ClusterBroker // sorted by id
 	Quorum    Quorum
+	// Blockers says why replicas that have to move cannot move, if an operator has to act. Only the controller knows that.
+	Blockers []string
 }
 
 // ClusterHealth is the state of a cluster, and the number of failures that it survives.

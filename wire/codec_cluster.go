@@ -59,6 +59,9 @@ func (m *ClusterDescription) fields(c *codec) {
 	text(c, &m.ClusterID)
 	list(c, &m.Brokers)
 	c.message(&m.Quorum)
+	if c.more() {
+		c.strings(&m.Blockers)
+	}
 }
 
 func (b *ClusterBroker) fields(c *codec) {

@@ -168,7 +168,7 @@ var peerKindNames = map[Kind]string{
 	KindBrowse: "browse", KindReplicaState: "replica_state",
 	KindReadShareState: "read_share_state", KindWriteShareState: "write_share_state",
 	KindInitializeShareState: "initialize_share_state", KindDeleteShareState: "delete_share_state", KindSummarizeShareState: "summarize_share_state",
-	KindShareFigures: "share_figures", KindAwaitImage: "await_image",
+	KindShareFigures: "share_figures", KindAwaitImage: "await_image", KindSizeReport: "size_report", KindMoveLog: "move_log",
 }
 
 func (m *AwaitImage) fields(c *codec) { unsigned(c, &m.Index) }

@@ -29,9 +29,13 @@ func reportSamples() map[string]Message {
 			{Name: "topic/orders", Depth: 1, Does: "supervises 3 replicas", Running: true, LeftOut: 2},
 			{Name: "replica/orders/3", Depth: 2, Does: "follows broker 1", Messages: 12, Restarts: 3, Error: "killed on request", FailedAt: time.UnixMilli(1_790_000_000_123), Killable: true},
 		}}}, Missing: []MissingReport{{Broker: 3, Reason: "it is fenced"}}},
-		"actor to kill":          &KillActor{Name: "replica/orders/3"},
-		"image to wait for":      &AwaitImage{Index: 1 << 40},
-		"broker report":          &broker,
+		"actor to kill":     &KillActor{Name: "replica/orders/3"},
+		"image to wait for": &AwaitImage{Index: 1 << 40},
+		"broker report":     &broker,
+		"log to move":       &LogMove{TopicPartition: TopicPartition{TopicID{7}, 1}, To: "b", Rate: 1 << 20},
+		"size report": &SizeReport{Index: 1 << 40, Dirs: []DirSizes{{
+			ID: "a", Path: "/data", Disk: 1, Size: 1 << 40, Free: 1 << 39, Cordoned: true, Logs: []LogSize{{TopicPartition{TopicID{7}, 1}, 1 << 33}},
+		}}, Moves: []LogMove{{TopicPartition: TopicPartition{TopicID{7}, 1}, To: "b", Rate: 1 << 20, Copied: 1 << 30}}},
 		"cluster report request": &ClusterReportRequest{Topics: 50, Groups: 20, Events: 10},
 		"cluster report": &ClusterReport{
 			Cluster: ClusterDescription{ClusterID: "c", Brokers: []ClusterBroker{}, Quorum: Quorum{Leader: 1}},

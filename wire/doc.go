@@ -28,7 +28,8 @@
 //	listeners      backend.go: what a broker does for the clients of all protocols; hosts.go: addresses of clients;
 //	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
 //	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file
-//	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet
+//	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet;
+//	               sizes.go: the sizes of disks and logs, for the planner
 //	encoding       kinds.go: the kinds of native requests, and the ranges of kinds; kind_names.go: their names,
 //	               generated; codec.go: AppendMessage and Parse; codec_frame.go: frames; codec_fields.go: fields and
 //	               lists; one more codec_*.go for each family of messages

@@ -44,6 +44,14 @@ const (
 	EventInSync        EventKind = "in-sync"     // replicas of the broker are in the ISR again
 	EventLeaders       EventKind = "leaders"     // partitions have got other leaders, although no broker has failed
 	EventRebalance     EventKind = "rebalance"
+
+	EventBrokerGone   EventKind = "broker-gone"       // the broker has been down for balance.gone.ms
+	EventDiskGone     EventKind = "disk-gone"         // a directory of the broker has been offline for balance.gone.ms
+	EventMoveBegan    EventKind = "move-began"        // the planner has begun to move a replica to the broker
+	EventMoveEnded    EventKind = "move-ended"        // that replica is in sync, and has replaced the old one
+	EventMoveCanceled EventKind = "move-canceled"     // the planner or a client has ended that move early
+	EventReordered    EventKind = "leaders-reordered" // the planner has given partitions other preferred leaders
+	EventReplicaMoved EventKind = "replica-moved"     // a replica is in another directory of the broker
 )
 
 // MaxEvents is the maximum number of events in a ClusterReport.

@@ -57,6 +57,8 @@ const (
 	KindShareFigures         Kind = 99
 
 	KindAwaitImage Kind = 100 // only within a Forward
+	KindSizeReport Kind = 101 // only within a Forward
+	KindMoveLog    Kind = 102 // only within a Forward
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader

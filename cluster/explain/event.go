@@ -73,6 +73,20 @@ func happened(e *wire.Event) string {
 			what += ": " + why
 		}
 		return what
+	case wire.EventBrokerGone:
+		return fmt.Sprintf("Broker %d counts as gone", e.Broker)
+	case wire.EventDiskGone:
+		return fmt.Sprintf("A disk of broker %d counts as gone", e.Broker)
+	case wire.EventMoveBegan:
+		return fmt.Sprintf("A replica has begun to move to broker %d", e.Broker)
+	case wire.EventMoveEnded:
+		return fmt.Sprintf("A replica has moved to broker %d", e.Broker)
+	case wire.EventMoveCanceled:
+		return fmt.Sprintf("The move of a replica to broker %d was canceled", e.Broker)
+	case wire.EventReordered:
+		return "The controller has changed the preferred leader of " + count(int64(e.Partitions), "partition")
+	case wire.EventReplicaMoved:
+		return fmt.Sprintf("A replica has moved to another log directory of broker %d", e.Broker)
 	}
 	return string(e.Kind) // a newer version has recorded this event, and this version has no text for it
 }
