@@ -116,7 +116,7 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 	}
 	if m.Replace {
 		for _, s := range res.settings {
-			if !named[s.Key] {
+			if !named[s.Key] && s.Key != keyBalanceMode { // a tool that does not know this key must not turn repairs off
 				unset = append(unset, s.Key)
 			}
 		}
@@ -218,6 +218,9 @@ func (a *alteration) remove(res resource, name string) (bool, error) {
 func (a *alteration) value(res resource, key *ConfigKey, change wire.ConfigChange) (string, error) {
 	if change.Value == nil {
 		return "", wire.Errorf(wire.InvalidRequest, "configuration %s has no value", key.Name)
+	}
+	if isBalanceKey(key.Name) && !a.img.Balances() {
+		return "", ErrBalanceNeedsUpgrade
 	}
 	value := *change.Value
 	switch change.Op {

@@ -10,12 +10,15 @@ import (
 // refused independently of the others. The reply is a []wire.PartitionOutcome in the order of Partitions. The log entry
 // that adds the last new replica to the ISR usually also completes the reassignment. Otherwise CompleteReassignments
 // completes it later.
+//
+// The command comes from a client. It takes its partitions over from the planner: see pins.go.
 type AlterReassignments wire.AlterReassignments
 
 // Decide implements Command.
 func (c AlterReassignments) Decide(img *Image, env Env) Decision {
 	reply := make([]wire.PartitionOutcome, len(c.Partitions))
 	var changes []PartitionChange
+	var taken takeover
 	seen := make(map[PartitionRef]bool, len(c.Partitions))
 	for i, m := range c.Partitions {
 		t, p, err := img.partitionByName(m.Topic, m.Partition)
@@ -33,9 +36,12 @@ func (c AlterReassignments) Decide(img *Image, env Env) Decision {
 		if change != nil {
 			changes = append(changes, *change)
 		}
+		if err == nil && (change != nil || !img.pinned(p.topic)) {
+			taken.add(img, p.ref(), m.Replicas != nil)
+		}
 		reply[i] = wire.PartitionOutcome{Topic: m.Topic, Partition: m.Partition, Err: err}
 	}
-	return Decision{Records: partitionsChanged(changes), Reply: reply}
+	return Decision{Records: append(partitionsChanged(changes), taken.records(img, env.Now)...), Reply: reply}
 }
 
 // partitionByName returns a partition by the name of its topic.
@@ -111,6 +117,8 @@ func (img *Image) validateTarget(t *topic, p *partition, target []wire.BrokerID)
 			return invalid("broker %d is listed twice", id)
 		case b.Draining && p.member(id) == 0:
 			return invalid("broker %d is being removed", id)
+		case b.cordoned() && p.member(id) == 0:
+			return invalid("all log directories of broker %d are cordoned", id)
 		}
 	}
 	return nil

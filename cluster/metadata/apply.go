@@ -128,6 +128,7 @@ func (r *TopicDeleted) apply(d *draft) error {
 	d.leaderless = d.leaderless.without(atNumber(t.number))
 	d.reassigning = d.reassigning.without(atNumber(t.number))
 	d.partitions -= int(t.partitions)
+	d.dropBalancing(t.number)
 	d.dropReports(func(rep report) bool { return rep.Topic == t.number })
 	for _, id := range t.hosts() {
 		b := *d.broker(id)

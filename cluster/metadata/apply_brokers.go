@@ -23,6 +23,7 @@ func (r *BrokerRegistered) apply(d *draft) error {
 	if old != nil {
 		b.topics, b.Directories, b.Draining = old.topics, old.Directories, old.Draining
 		b.damaged, b.refilling = old.damaged, old.refilling
+		b.Gone, b.DrainRate = old.Gone && r.Fenced, old.DrainRate
 	}
 	if r.RaftID == 0 {
 		b.RaftID = d.formerRaftID(old, r.Directories)
@@ -71,6 +72,10 @@ func (r *BrokerChanged) apply(d *draft) error {
 		return err
 	}
 	b.Fenced, b.ShuttingDown, b.Draining = r.Fenced, r.ShuttingDown, r.Draining
+	b.Gone = b.Gone && b.Fenced
+	if !b.Draining {
+		b.DrainRate = 0
+	}
 	if r.MetadataVersion != 0 {
 		b.MetadataVersion, b.Endpoints = r.MetadataVersion, r.Endpoints
 	}
@@ -104,6 +109,7 @@ func registeredDirectories(known []Directory, working []DirectoryID) []Directory
 	next := slices.Clone(known)
 	for i := range next {
 		next[i].Offline, next[i].Slow = !slices.Contains(working, next[i].ID), false
+		next[i].Gone = next[i].Gone && next[i].Offline
 	}
 	for _, id := range working {
 		if !slices.ContainsFunc(next, func(dir Directory) bool { return dir.ID == id }) {

@@ -29,6 +29,7 @@ func (r *PartitionsChanged) apply(d *draft) error {
 		d.updateLists(t)
 	}
 	d.updateHosts(r.Changes)
+	d.dropEndedMoves(r.Changes)
 	d.dropReports(func(rep report) bool { return !d.awaitsReports(rep.PartitionRef) })
 	return nil
 }
@@ -131,7 +132,7 @@ func (r *ReplicaMoved) apply(d *draft) error {
 	if i < 0 {
 		return mismatch("%s-%d has no replica on broker %d", t.name, r.Partition, r.Broker)
 	}
-	d.setTopic(t.withDirectory(&p, i, directory(r.Directory)))
+	d.setTopic(t.withDirectory(&p, i, r.Directory))
 	return nil
 }
 

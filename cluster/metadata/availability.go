@@ -78,7 +78,7 @@ func (img *Image) ReplicaUsable(id wire.TopicID, number int32, of wire.BrokerID)
 
 func (img *Image) usableBrokers() (n int) {
 	for _, b := range img.brokers {
-		if b.Usable() && !b.Draining {
+		if b.Usable() && !b.Draining && !b.cordoned() {
 			n++
 		}
 	}

@@ -30,6 +30,7 @@ func TestHigherBatchLimitIsStoredOnlyAfterUpgradeIsFinished(t *testing.T) {
 	for version, want := range map[uint16]string{versionBatchLimit - 1: "62914560", versionBatchLimit: hundredMiB} {
 		c := upgrading(t, version)
 		c.do(FinishUpgrade{})
+		c.withoutBalanceMode()
 		c.mustCreate("created", 1, 1, "max.message.bytes", hundredMiB)
 		c.mustCreate("t", 1, 1)
 		c.mustSet(topicT, "max.message.bytes", hundredMiB)

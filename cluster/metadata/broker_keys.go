@@ -304,7 +304,7 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Name: "producer.id.expiration.ms", Type: wire.TypeInt, Default: "86400000", Update: PerBroker,
 		Doc: "How long a partition keeps the state of an idempotent producer after its last batch, in milliseconds.",
 	},
-}, slices.Concat(brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys, brokerListenerKeys, limitKeys, formerKeys)...))))
+}, slices.Concat(brokerBalanceKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys, brokerListenerKeys, limitKeys, formerKeys)...))))
 
 // validateRetention refuses 0 as a default for all topics, since every record would be deleted within seconds. A single topic can
 // have retention.ms=0, which is Kafka's way to empty a topic.

@@ -78,6 +78,10 @@ const versionDeadLetters = 6
 // their starts in their log directories.
 const versionShortReplicas = 7
 
+// versionBalance is the first metadata version with the planner's moves, pins and gone brokers, and with the keys balance.*.
+// Brokers that support this version also report their sizes.
+const versionBalance = 7
+
 // refused returns a decision that changes nothing, with err as the reply.
 func refused(err error) Decision { return Decision{Reply: err} }
 

@@ -49,6 +49,7 @@ const (
 	CommandAlterCredentials      CommandKind = 30
 	CommandCompleteRegistration  CommandKind = 31
 	CommandRefuseTruncation      CommandKind = 32
+	CommandReleaseTopics         CommandKind = 33
 )
 
 // Limits of commands and replies, in bytes.
@@ -102,6 +103,7 @@ var commandCodecs = [256]struct {
 	CommandAlterCredentials:      {command[AlterCredentials], errorsReply},
 	CommandCompleteRegistration:  {command[CompleteRegistration], errorReply},
 	CommandRefuseTruncation:      {command[RefuseTruncation], errorReply},
+	CommandReleaseTopics:         {command[ReleaseTopics], releasedReply},
 }
 
 // command writes or reads commands of type T.
@@ -117,7 +119,8 @@ func command[T Command, P interface {
 	return v
 }
 
-// EncodeCommand encodes a command. It panics for Recover, the only command that is not sent to a controller.
+// EncodeCommand encodes a command. It panics for the commands that are never sent to another broker: Recover, and those of a
+// Balancer.
 func EncodeCommand(c Command) []byte {
 	t, ok := c.(sendable)
 	if !ok {

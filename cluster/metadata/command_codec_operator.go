@@ -39,6 +39,9 @@ func (c *BalanceLeaders) fields(f *codec) {
 func (c *RemoveBroker) fields(f *codec) {
 	number(f, &c.Broker)
 	f.bool(&c.Cancel)
+	if f.includes(c.Rate != 0) {
+		number(f, &c.Rate)
+	}
 }
 
 func (c *GrowInternalTopics) fields(f *codec) { number(f, &c.Factor) }

@@ -18,6 +18,7 @@ func (c CreatePartitions) Decide(img *Image, _ Env) Decision {
 		asked[t.Topic]++
 	}
 	room := MaxPartitionsPerRequest
+	var placed []TopicNumber
 	for i, t := range c.Topics {
 		if asked[t.Topic] > 1 {
 			reply[i] = wire.Errorf(wire.InvalidRequest, "topic %.300q is listed more than once", t.Topic)
@@ -30,11 +31,14 @@ func (c CreatePartitions) Decide(img *Image, _ Env) Decision {
 		}
 		room -= len(rec.Partitions)
 		records = append(records, rec)
+		if len(t.Assignment) > 0 {
+			placed = append(placed, rec.Topic)
+		}
 	}
 	if c.ValidateOnly {
-		records = nil
+		return Decision{Reply: reply}
 	}
-	return Decision{Records: records, Reply: reply}
+	return Decision{Records: append(records, img.pin(placed)...), Reply: reply}
 }
 
 func (img *Image) morePartitions(m wire.MorePartitions, room int) (*PartitionsAdded, error) {
@@ -57,7 +61,7 @@ func (img *Image) morePartitions(m wire.MorePartitions, room int) (*PartitionsAd
 		return nil, tooManyPartitions(added)
 	}
 	first, _ := t.partition(0)
-	factor := len(first.replicas)
+	factor := len(first.target())
 	assignment := m.Assignment
 	if len(assignment) > 0 {
 		if len(assignment) != added {

@@ -44,6 +44,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 		asked[t.Name]++
 	}
 	reply := make([]wire.CreatedTopic, len(c.Topics))
+	var placed []TopicNumber
 	for i, t := range c.Topics {
 		reply[i] = wire.CreatedTopic{Name: t.Name, Partitions: -1, ReplicationFactor: -1}
 		if asked[t.Name] > 1 {
@@ -52,7 +53,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 		}
 		if own := img.topicByName(t.Name); c.created(own, i) {
 			first, _ := own.partition(0)
-			reply[i] = d.answer(own, int(own.partitions), len(first.replicas))
+			reply[i] = d.answer(own, int(own.partitions), len(first.target()))
 			continue
 		}
 		var id wire.TopicID
@@ -67,6 +68,9 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated},
 			len(rec.Partitions), len(rec.Partitions[0].Replicas))
 		d.records = append(d.records, rec)
+		if len(t.Assignment) > 0 {
+			placed = append(placed, rec.Topic)
+		}
 	}
 	if c.ValidateOnly {
 		for i := range reply {
@@ -74,7 +78,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 		}
 		return Decision{Reply: reply}
 	}
-	return Decision{Records: d.records, Reply: reply}
+	return Decision{Records: append(d.records, img.pin(placed)...), Reply: reply}
 }
 
 // creation holds what Decide needs for all topics that one command creates.

@@ -137,6 +137,7 @@ func (r *Registration) equal(o *Registration) bool {
 		slices.Equal(r.Directories, o.Directories) && r.Host == o.Host && r.Port == o.Port &&
 		r.ClusterAddress == o.ClusterAddress && r.Rack == o.Rack && r.BootID == o.BootID &&
 		r.RaftID == o.RaftID && r.Fenced == o.Fenced && r.ShuttingDown == o.ShuttingDown && r.Draining == o.Draining &&
+		r.Gone == o.Gone && r.DrainRate == o.DrainRate &&
 		r.MetadataVersion == o.MetadataVersion && slices.Equal(r.Endpoints, o.Endpoints)
 }
 

@@ -36,16 +36,18 @@
 //	command.go                    commands; each command is in the file with its name, such as create_topics.go
 //	elect.go, availability.go     elections, the ISR, and the ELR (eligible leader replicas, KIP-966)
 //	placement.go, reassign.go     the brokers of new partitions; moves to other brokers
+//	balancer.go, moves.go         the planner of package balance in the controller; its moves in the image
 //	topic_keys.go, broker_keys.go configuration keys with their validation; config_sources.go, which value is in force
 //	local_access.go               users, ACLs and quotas; the packages access and quota have their rules
 //
 // cluster/DESIGN.md explains the design.
 //
-// The controller also has state that is not in the log. A new controller begins without this state. Two types hold it.
+// The controller also has state that is not in the log. A new controller begins without this state. Three types hold it.
 // They use no clock, so the controller passes the time to them:
 //
 //	heartbeats, hints, now ──> Liveness ──> ChangeBrokers      which brokers are fenced (liveness.go)
 //	raft's progress, now   ──> Quorum   ──> VoterChange        which brokers vote (quorum.go)
+//	size reports, now      ──> Balancer ──> ChangeMoves        which replicas move (balancer.go)
 //
 // The Lease of a broker (lease.go) ends before the broker's session at the controller. After its lease, a broker may be
 // fenced without knowing it, because the log entry that fences it may not have arrived yet. During a lease, the controller

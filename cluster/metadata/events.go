@@ -13,10 +13,11 @@ import (
 // brokers have restarted. Nothing else depends on EventsNoted records, and older versions ignore them.
 
 const (
-	// maxBrokerEvents and maxPartitionEvents limit the events in an image. The limits are separate, so that many changes of
-	// an ISR do not displace the failure of a broker.
+	// maxBrokerEvents, maxPartitionEvents and maxMoveEvents limit the events in an image. The limits are separate, so that many
+	// changes of an ISR, or many moves, do not displace the failure of a broker.
 	maxBrokerEvents    = 100
 	maxPartitionEvents = 100
+	maxMoveEvents      = 100
 	// Within repeatTime, events about partitions become one event if their kind, broker and reason are the same. Each
 	// leader proposes the ISRs of its own partitions, so one failed disk leads to many log entries.
 	repeatTime = time.Minute
@@ -35,6 +36,7 @@ func Note(img *Image, command Command, records []Record, env Env, elected time.T
 	for _, rec := range records {
 		n.record(rec)
 	}
+	n.moves(records)
 	if len(n.events) == 0 {
 		return nil
 	}
@@ -99,6 +101,8 @@ func (n *noting) record(rec Record) {
 		if r.Condition == ReplicaDamaged {
 			n.add(wire.EventDamage, r.Broker, "")
 		}
+	case *BrokerMarked:
+		n.marks(r)
 	case *PartitionsChanged:
 		n.partitions(r.Changes)
 	}
@@ -224,10 +228,15 @@ func withEvent(events []wire.Event, e *wire.Event) []wire.Event {
 		}
 	}
 	events = append(events, *e)
-	like := func(other wire.Event) bool { return aboutPartitions(&other) == aboutPartitions(e) }
+	like := func(other wire.Event) bool {
+		return aboutPartitions(&other) == aboutPartitions(e) && aboutMoves(&other) == aboutMoves(e)
+	}
 	most, same := maxBrokerEvents, 0
-	if aboutPartitions(e) {
+	switch {
+	case aboutPartitions(e):
 		most = maxPartitionEvents
+	case aboutMoves(e):
+		most = maxMoveEvents
 	}
 	for i := range events {
 		if like(events[i]) {
@@ -242,7 +251,7 @@ func withEvent(events []wire.Event, e *wire.Event) []wire.Event {
 }
 
 func aboutPartitions(e *wire.Event) bool {
-	return e.Kind == wire.EventOutOfSync || e.Kind == wire.EventInSync || e.Kind == wire.EventLeaders
+	return e.Kind == wire.EventOutOfSync || e.Kind == wire.EventInSync || e.Kind == wire.EventLeaders || e.Kind == wire.EventReordered
 }
 
 func (r *EventsNoted) fields(f *codec) { list(f, &r.Events, eventFields) }

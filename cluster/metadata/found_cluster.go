@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,16 +31,18 @@ func (c FoundCluster) Decide(img *Image, env Env) Decision {
 	var set []Setting
 	for i := range brokerKeys {
 		key := &brokerKeys[i]
-		if v, given := env.Static[key.Name]; given && key.ClusterOnly {
+		v, given := env.Static[key.Name]
+		if !given && key.Name == keyBalanceMode {
+			v, given = balance.ModeFull.String(), true
+		}
+		if given && key.ClusterOnly {
 			if err := key.Validate(v); err != nil {
 				return refused(err)
 			}
 			set = append(set, Setting{key.Name, v})
 		}
 	}
-	if set != nil {
-		records = append(records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigBroker}, Set: set})
-	}
+	records = append(records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigBroker}, Set: set})
 	security, err := c.security()
 	if err != nil {
 		return refused(err)

@@ -57,6 +57,7 @@ func TestAlterConfigsChangesOrRefusesGroupSettings(t *testing.T) {
 // The metadata log stores the settings of groups among those that apply to all brokers, with the prefix "group:".
 func TestGroupSettingsAreSeparateFromBrokerSettings(t *testing.T) {
 	c := newCluster(t, 1)
+	c.withoutBalanceMode()
 	if err := c.alter(groupResource("g"), false, set("consumer.session.timeout.ms", "50000")); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -18,7 +19,7 @@ type GrowInternalTopics struct {
 // Decide implements Command.
 func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 	src := img.sources(env.Static)
-	takers := slices.DeleteFunc(img.brokersBesides(wire.NoBroker), func(b *broker) bool { return !b.Usable() })
+	takers := img.hostsBesides(wire.NoBroker)
 	var changes []PartitionChange
 	var load map[wire.BrokerID]int
 	for _, name := range internalTopics {
@@ -32,7 +33,7 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 			if len(changes) >= removalBatch || p.adding|p.removing != 0 || len(p.replicas) >= factor {
 				continue
 			}
-			if !slices.ContainsFunc(takers, func(b *broker) bool { return !slices.Contains(p.replicas, b.ID) }) {
+			if !slices.ContainsFunc(takers, func(h balance.Host) bool { return h.Usable && p.member(h.ID) == 0 }) {
 				continue
 			}
 			if load == nil {
@@ -40,12 +41,12 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 			}
 			target := slices.Clone(p.replicas)
 			for len(target) < factor {
-				to := img.leastLoaded(takers, load, target)
-				if to == nil {
+				to := img.chooseHost(takers, target, load)
+				if to == wire.NoBroker {
 					break
 				}
-				load[to.ID]++
-				target = append(target, to.ID)
+				load[to]++
+				target = append(target, to)
 			}
 			if len(target) > len(p.replicas) {
 				img.reassign(&p, target)

@@ -44,7 +44,8 @@ type Image struct {
 	brokerConfigs  []brokerConfig // settings of single brokers, sorted by broker id
 	defaults       *topicDefaults // defaults of topics, according to the metadata log alone
 
-	events []wire.Event // latest events of the cluster, oldest first
+	events    []wire.Event // latest events of the cluster, oldest first
+	balancing balancing
 
 	acls   *access.Rules
 	quotas *quota.Limits

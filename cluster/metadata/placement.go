@@ -3,88 +3,55 @@ package metadata
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// placeReplicas chooses the brokers for new partitions of a topic. The brokers take turns as leaders. The partitions that
-// one broker leads have different followers, so that all other brokers share its load if it fails. The replicas of a partition
-// are in different racks, as far as there are enough racks. A broker that is not usable gets a replica only if there are too few
-// usable brokers. Such a broker does not lead the new partition.
-//
-// Kafka: begins at a random broker. In Troupe, the number of the topic selects the first broker, because the
-// decisions of this package must be deterministic.
+// placeReplicas chooses the brokers for new partitions of a topic, by the rules of balance.Place.
 func (img *Image) placeReplicas(number TopicNumber, first, count, factor int) ([][]wire.BrokerID, error) {
-	ring, unusable := img.ring()
-	if brokers := len(ring) + len(unusable); factor > brokers {
+	hosts := img.hostsBesides(wire.NoBroker)
+	if factor > len(hosts) {
 		return nil, wire.Errorf(wire.InvalidReplicationFactor,
-			"replication factor %d is larger than the number of brokers, which is %d without those that are being removed", factor, brokers)
+			"replication factor %d is larger than the number of brokers, which is %d without those that are being removed%s",
+			factor, len(hosts), img.orCordoned())
 	}
-	if len(ring) == 0 {
+	assignment := balance.Place(hosts, int(number), first, count, factor)
+	if assignment == nil {
 		return nil, wire.Errorf(wire.InvalidReplicationFactor,
-			"none of the %d brokers can lead: each is fenced, shutting down or being removed, "+
-				"or has no log directory that works", len(img.brokers))
-	}
-	assignment := make([][]wire.BrokerID, count)
-	for i := range assignment {
-		turn := first + i
-		assignment[i] = pick(ring, unusable, int(number)+turn, turn/len(ring), factor)
+			"none of the %d brokers can lead: each is fenced, shutting down or being removed%s, "+
+				"or has no log directory that works", len(img.brokers), img.orCordoned())
 	}
 	return assignment, nil
 }
 
-// ring returns the usable brokers, in an order that alternates between racks, and the other brokers. It omits brokers that
-// are being removed.
-func (img *Image) ring() (usable, others []*broker) {
-	var racks []string
-	byRack := make(map[string][]*broker)
+// hostsBesides returns the brokers that may get new replicas, except for one: those that are neither cordoned nor being
+// removed.
+func (img *Image) hostsBesides(id wire.BrokerID) []balance.Host {
+	hosts := make([]balance.Host, 0, len(img.brokers))
 	for _, b := range img.brokers {
-		if b.Draining {
-			continue
-		}
-		if !b.Usable() {
-			others = append(others, b)
-			continue
-		}
-		if byRack[b.Rack] == nil {
-			racks = append(racks, b.Rack)
-		}
-		byRack[b.Rack] = append(byRack[b.Rack], b)
-	}
-	slices.Sort(racks)
-	for round := 0; len(racks) > 0; round++ {
-		racks = slices.DeleteFunc(racks, func(rack string) bool { return round >= len(byRack[rack]) })
-		for _, rack := range racks {
-			usable = append(usable, byRack[rack][round])
+		if b.ID != id && !b.Draining && !b.cordoned() {
+			hosts = append(hosts, b.host())
 		}
 	}
-	return usable, others
+	return hosts
 }
 
-// pick returns the replicas of one partition. The leader is ring[start]. The search for followers begins shift+1 positions
-// after the leader in the ring, and prefers racks without a replica. If the ring has too few brokers, unusable brokers get the
-// remaining replicas.
-func pick(ring, unusable []*broker, start, shift, factor int) []wire.BrokerID {
-	leader := ring[start%len(ring)]
-	chosen := append(make([]*broker, 0, factor), leader)
-	others := len(ring) - 1
-	for _, newRacksOnly := range []bool{true, false} {
-		for i := 0; i < others && len(chosen) < factor; i++ {
-			b := ring[(start+1+(shift+i)%others)%len(ring)]
-			unfit := slices.Contains(chosen, b)
-			if newRacksOnly {
-				unfit = slices.ContainsFunc(chosen, func(c *broker) bool { return c.Rack == b.Rack })
-			}
-			if !unfit {
-				chosen = append(chosen, b)
-			}
-		}
+// orCordoned returns the words with which an error mentions cordoned brokers, or "" if there are none.
+func (img *Image) orCordoned() string {
+	if slices.ContainsFunc(img.brokers, (*broker).cordoned) {
+		return " or cordoned (cordoned.log.dirs)"
 	}
-	chosen = append(chosen, unusable[:min(len(unusable), factor-len(chosen))]...)
-	replicas := make([]wire.BrokerID, len(chosen))
-	for i, b := range chosen {
-		replicas[i] = b.ID
+	return ""
+}
+
+// chooseHost returns the host that should get another replica of a partition, or NoBroker. The brokers in the list
+// "present" have a replica already.
+func (img *Image) chooseHost(hosts []balance.Host, present []wire.BrokerID, load map[wire.BrokerID]int) wire.BrokerID {
+	others := make([]balance.Host, len(present))
+	for i, id := range present {
+		others[i] = img.broker(id).host()
 	}
-	return replicas
+	return balance.Choose(hosts, others, load)
 }
 
 // validateAssignment checks the assignment of a request. Every partition must have the given replication factor. If factor is
@@ -112,6 +79,9 @@ func (img *Image) validateAssignment(assignment [][]wire.BrokerID, factor int) e
 			if b.Draining {
 				return invalid("partition %d of the assignment names broker %d, which is being removed", i, id)
 			}
+			if b.cordoned() {
+				return invalid("partition %d of the assignment names broker %d, all of whose log directories are cordoned", i, id)
+			}
 			if slices.Contains(replicas[:j], id) {
 				return invalid("partition %d of the assignment names broker %d twice", i, id)
 			}
@@ -131,12 +101,7 @@ func (img *Image) newPartitions(number TopicNumber, first int, assignment [][]wi
 	for i, replicas := range assignment {
 		p := NewPartition{Replicas: slices.Clone(replicas), Leader: wire.NoBroker}
 		for j, id := range replicas {
-			working := img.broker(id).working()
-			if len(working) > 0 {
-				p.Directories = append(p.Directories, byte(working[(int(number)+first+i)%len(working)]))
-			} else {
-				p.Directories = append(p.Directories, 0)
-			}
+			p.Directories = append(p.Directories, img.broker(id).nextDirectory(int(number)+first+i))
 			if !img.usable(id) {
 				continue
 			}

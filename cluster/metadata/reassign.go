@@ -78,11 +78,11 @@ func (img *Image) assign(p *partition, replicas []wire.BrokerID) {
 // nextDirectory returns an online directory for a new replica, or 0 if all are offline. The caller passes the sum of the
 // replica's topic and partition numbers, so that the replicas of a topic are spread over the directories.
 func (r *Registration) nextDirectory(turn int) directory {
-	working := r.working()
-	if len(working) == 0 {
+	dirs := r.receiving()
+	if len(dirs) == 0 {
 		return 0
 	}
-	return working[turn%len(working)]
+	return dirs[turn%len(dirs)]
 }
 
 // removeReplicas removes replicas from the partition. It begins a new leader epoch, even if the leader stays. So the

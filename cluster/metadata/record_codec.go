@@ -114,6 +114,10 @@ var newRecords = [256]func() Record{
 	KindReplicaConditions:    newRecord[ReplicaConditions],
 	KindDisksSlow:            newRecord[DisksSlow],
 	KindEventsNoted:          newRecord[EventsNoted],
+	KindMovesChanged:         newRecord[MovesChanged],
+	KindPinsChanged:          newRecord[PinsChanged],
+	KindBrokerMarked:         newRecord[BrokerMarked],
+	KindDrainThrottled:       newRecord[DrainThrottled],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -73,6 +74,13 @@ func everyRecord() []Record {
 		&CredentialSecretCreated{Secret: wire.NewSecret("0123456789abcdef")},
 		&CredentialChanged{User: "alice", Mechanism: wire.ScramSHA256, Credential: credential(32)},
 		&CredentialChanged{User: "alice", Mechanism: wire.ScramSHA512, Removed: true},
+		&MovesChanged{
+			Set:     []Move{{PartitionRef: PartitionRef{5, 1}, Goal: balance.Shares, From: 1, To: 300, Rate: 1 << 20, Budget: 1 << 33, Reason: "why"}},
+			Dropped: []PartitionRef{{5, 70_000}},
+		},
+		&PinsChanged{Pinned: []TopicNumber{5}, Released: []TopicNumber{9, 70_000}, ClientMovedAt: 1_790_000_000_123},
+		&BrokerMarked{Broker: 1, Epoch: 4, Gone: true, Directories: []DirectoryMarks{{Gone: true}, {Cordoned: true}, {Full: true}}},
+		&DrainThrottled{Broker: 1, Epoch: 4, Rate: 1 << 33},
 	}
 }
 

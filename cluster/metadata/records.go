@@ -36,6 +36,10 @@ const (
 	KindReplicaConditions    Kind = 17
 	KindDisksSlow            Kind = 18
 	KindEventsNoted          Kind = 19
+	KindMovesChanged         Kind = 20
+	KindPinsChanged          Kind = 21
+	KindBrokerMarked         Kind = 22
+	KindDrainThrottled       Kind = 23
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48
@@ -260,6 +264,34 @@ type DisksSlow struct {
 // ignore this record.
 type EventsNoted struct{ Events []wire.Event }
 
+// MovesChanged changes the table of the planner's moves. It follows the PartitionsChanged that begins their reassignments. A
+// move that completes, or whose reassignment is canceled, leaves the table without such a record.
+type MovesChanged struct {
+	Set     []Move         // new moves, and running moves with other values
+	Dropped []PartitionRef // moves that are no longer the planner's
+}
+
+// PinsChanged pins and releases topics, and begins or ends the planner's pause after a client's reassignment.
+type PinsChanged struct {
+	Pinned, Released []TopicNumber
+	ClientMovedAt    int64 // new value, in milliseconds since 1970; 0: the planner does not pause
+}
+
+// BrokerMarked replaces the marks of a broker and of all its directories.
+type BrokerMarked struct {
+	Broker      wire.BrokerID
+	Epoch       uint64
+	Gone        bool
+	Directories []DirectoryMarks // in the order of Registration.Directories
+}
+
+// DrainThrottled limits the bytes per second that the moves of a broker's removal copy together.
+type DrainThrottled struct {
+	Broker wire.BrokerID
+	Epoch  uint64
+	Rate   int64
+}
+
 // ACLsChanged adds and removes ACLs.
 type ACLsChanged struct {
 	Added   []wire.ACL
@@ -308,6 +340,10 @@ func (*ReplicasReported) kind() Kind     { return KindReplicasReported }
 func (*ReplicaConditions) kind() Kind    { return KindReplicaConditions }
 func (*DisksSlow) kind() Kind            { return KindDisksSlow }
 func (*EventsNoted) kind() Kind          { return KindEventsNoted }
+func (*MovesChanged) kind() Kind         { return KindMovesChanged }
+func (*PinsChanged) kind() Kind          { return KindPinsChanged }
+func (*BrokerMarked) kind() Kind         { return KindBrokerMarked }
+func (*DrainThrottled) kind() Kind       { return KindDrainThrottled }
 
 func (*ACLsChanged) kind() Kind             { return KindACLsChanged }
 func (*QuotasChanged) kind() Kind           { return KindQuotasChanged }

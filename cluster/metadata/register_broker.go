@@ -195,6 +195,7 @@ func (c RegisterBroker) repeats(old *Registration) bool {
 		ID: c.ID, Epoch: old.Epoch, Incarnation: c.Incarnation, Directories: old.Directories,
 		Host: c.Host, Port: c.Port, ClusterAddress: c.ClusterAddress, Rack: c.Rack, BootID: c.BootID,
 		RaftID: c.RaftID, Fenced: old.Fenced, ShuttingDown: old.ShuttingDown, Draining: old.Draining,
+		Gone: old.Gone, DrainRate: old.DrainRate,
 		MetadataVersion: c.MetadataVersion, Endpoints: c.Endpoints,
 	}
 	if c.RaftID == 0 {

@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -52,6 +53,9 @@ type Registration struct {
 	Fenced         bool
 	ShuttingDown   bool
 	Draining       bool // an operator is removing the broker: it gets no new replicas
+	Gone           bool // the broker has been fenced for balance.gone.ms
+	// DrainRate limits the bytes per second of all moves that drain the broker; 0: the pace of repairs.
+	DrainRate int64
 	// MetadataVersion is the highest metadata version that the broker supports; 0 if the broker is too old to register it.
 	MetadataVersion uint16
 	// Endpoints has the address of each listener for clients, sorted by listener. It is empty if the broker or the controller ran an older
@@ -64,6 +68,14 @@ type Directory struct {
 	ID      DirectoryID
 	Offline bool // the directory failed, or was missing when the broker registered
 	Slow    bool // the disk is slow: where possible, replicas in this directory neither lead nor stay in the ISR
+	DirectoryMarks
+}
+
+// DirectoryMarks is what the controller has concluded about a log directory, from its clock and from size reports.
+type DirectoryMarks struct {
+	Gone     bool // the directory has been offline for balance.gone.ms
+	Cordoned bool // the directory is in cordoned.log.dirs, and gets no new replicas
+	Full     bool // the disk is nearly full, and gets new replicas only if no other disk can
 }
 
 // epochIndexBits is the number of low bits of a broker epoch that hold the index of the entry. The bits above hold the recovery
@@ -93,14 +105,39 @@ func (r *Registration) has(id DirectoryID) bool {
 	return slices.ContainsFunc(r.Directories, func(d Directory) bool { return d.ID == id })
 }
 
-// working returns the directories that work, in order.
-func (r *Registration) working() (dirs []directory) {
+// receiving returns the directories for new replicas, in order: those that work and are neither cordoned nor full. If there
+// are none, it returns the full ones, or else the cordoned ones.
+func (r *Registration) receiving() []directory {
+	var roomy, full, cordoned []directory
 	for i, d := range r.Directories {
-		if !d.Offline {
-			dirs = append(dirs, directory(i+1))
+		switch {
+		case d.Offline:
+		case d.Cordoned:
+			cordoned = append(cordoned, directory(i+1))
+		case d.Full:
+			full = append(full, directory(i+1))
+		default:
+			roomy = append(roomy, directory(i+1))
 		}
 	}
-	return dirs
+	switch {
+	case roomy != nil:
+		return roomy
+	case full != nil:
+		return full
+	}
+	return cordoned
+}
+
+// cordoned reports whether the broker has directories that work, and all of them are cordoned.
+func (r *Registration) cordoned() bool {
+	return !r.offline(0) && !slices.ContainsFunc(r.Directories, func(d Directory) bool { return !d.Offline && !d.Cordoned })
+}
+
+// host describes the broker to the rules that place replicas.
+func (r *Registration) host() balance.Host {
+	roomy := slices.ContainsFunc(r.Directories, func(d Directory) bool { return !d.Offline && !d.Cordoned && !d.Full })
+	return balance.Host{ID: r.ID, Rack: r.Rack, Usable: r.Usable(), Full: !roomy}
 }
 
 // Usable reports whether the broker is available and has a directory that works. A broker that is being removed (Draining) can

@@ -1,30 +1,38 @@
 package metadata
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// RemoveBroker removes a broker permanently from the cluster. The command has to be repeated until the reply says Done. Each
-// time, some more of the broker's replicas begin to move to other brokers. Once the broker has no replicas, and another
-// broker has replaced it as a voter of the metadata log, the command removes the broker. Afterwards, no broker can register
-// with the log directories of the removed broker. The reply is a RemovedBroker.
+// RemoveBroker removes a broker permanently from the cluster. The command marks the broker as draining, and the planner then
+// moves its replicas to other brokers. Once the broker has no replicas, and another broker has replaced it as a voter of the
+// metadata log, the next RemoveBroker or FinishRemoval removes the broker. Afterwards, no broker can register with the log
+// directories of the removed broker. The reply is a RemovedBroker.
+//
+// The command itself moves the replicas that the planner cannot move, some more each time: all replicas while the metadata version
+// is too old for the planner, and otherwise those of partitions that a client is reassigning.
 type RemoveBroker struct {
 	Broker wire.BrokerID
-	Cancel bool // keep the broker in the cluster; replicas that are already moving to other brokers continue to move
+	Cancel bool  // keep the broker in the cluster; replicas that are already moving to other brokers continue to move
+	Rate   int64 // new value of Registration.DrainRate; 0 keeps the present one
 }
 
 // RemovedBroker is the progress of a removal.
 type RemovedBroker struct {
-	Err    error
-	Left   int // partitions that the broker still has a replica of
-	Moving int // partitions among them whose replica is moving to another broker
-	Done   bool
+	Err       error
+	Left      int // partitions that the broker still has a replica of
+	Moving    int // partitions among them whose replica is moving to another broker
+	Done      bool
+	Automatic bool // the controller continues the removal without further commands
 }
 
-// removalBatch is the largest number of a broker's replicas that move at the same time. It limits the load on the network, over
-// which each replica is copied.
+// removalBatch is the largest number of a broker's replicas that RemoveBroker lets move at the same time. It limits the load on
+// the network, over which each replica is copied.
 const removalBatch = 100
 
 // Decide implements Command.
@@ -33,47 +41,116 @@ func (c RemoveBroker) Decide(img *Image, env Env) Decision {
 	if b == nil {
 		return Decision{Reply: RemovedBroker{Err: brokerUnknown(c.Broker)}}
 	}
-	state := BrokerChanged{Broker: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: b.ShuttingDown, Draining: !c.Cancel}
 	var records []Record
-	if b.Draining != state.Draining {
-		records = append(records, &state)
+	if b.Draining == c.Cancel {
+		records = append(records, b.draining(!c.Cancel))
 	}
 	if c.Cancel {
 		return Decision{Records: records, Reply: RemovedBroker{}}
 	}
-	others := img.brokersBesides(b.ID)
-	if err := img.validateRemoval(b, others); err != nil {
+	if err := cmp.Or(img.ValidateDrainRate(c.Rate), img.validateRemoval(b)); err != nil {
 		return Decision{Reply: RemovedBroker{Err: err}}
 	}
-	if b.topics.len() == 0 {
-		if !b.Draining || env.Self == b.ID || img.isReplaceableVoter(b, env.Voters) {
-			// The first RemoveBroker only sets Draining. Then another broker replaces this one as a voter of the metadata log.
-			// A controller never removes its own broker: another broker must first become the controller.
-			return Decision{Records: records, Reply: RemovedBroker{}}
-		}
-		return Decision{
-			Records: []Record{&BrokerRemoved{Broker: b.ID, Epoch: b.Epoch}},
-			Reply:   RemovedBroker{Done: true},
-		}
+	reply := RemovedBroker{Automatic: img.Balances()}
+	if img.removable(b, env) {
+		reply.Done = true
+		return Decision{Records: []Record{&BrokerRemoved{Broker: b.ID, Epoch: b.Epoch}}, Reply: reply}
 	}
-	var reply RemovedBroker
 	var moves []partition
 	for _, p := range img.hosted(b.ID) {
 		reply.Left++
+		_, planned := img.balancing.moves.find(atMove(p.ref()))
 		switch {
 		case p.removing&p.member(b.ID) != 0:
 			reply.Moving++
-		case len(moves) < removalBatch && len(p.replicas)-p.removing.size() <= len(others):
+		case reply.Automatic && (planned || p.adding|p.removing == 0):
+		case len(moves) < removalBatch:
 			moves = append(moves, p)
 		}
 	}
 	moves = moves[:min(len(moves), max(0, removalBatch-reply.Moving))]
-	changes, err := img.moveAway(env, b.ID, others, moves)
+	changes, err := img.moveAway(env, b.ID, moves)
 	if err != nil {
 		return Decision{Reply: RemovedBroker{Err: err, Left: reply.Left}}
 	}
 	reply.Moving += len(changes)
-	return Decision{Records: append(records, partitionsChanged(changes)...), Reply: reply}
+	return Decision{Records: slices.Concat(records, partitionsChanged(changes), img.throttleDrain(b, c.Rate)), Reply: reply}
+}
+
+// draining returns the record that begins or cancels the removal of the broker.
+func (b *broker) draining(is bool) *BrokerChanged {
+	return &BrokerChanged{Broker: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: b.ShuttingDown, Draining: is}
+}
+
+// FinishRemoval removes a draining broker that has no replicas any more, if no client does. Unlike RemoveBroker, it never begins a
+// removal, so it cannot undo a cancellation. The reply is nil.
+type FinishRemoval struct{ Broker wire.BrokerID }
+
+// Decide implements Command.
+func (c FinishRemoval) Decide(img *Image, env Env) Decision {
+	b := img.broker(c.Broker)
+	if b == nil || !img.removable(b, env) || img.validateRemoval(b) != nil {
+		return Decision{}
+	}
+	return Decision{Records: []Record{&BrokerRemoved{Broker: b.ID, Epoch: b.Epoch}}}
+}
+
+// removable reports whether the removal of a broker can be completed. The first RemoveBroker only sets Draining. Then another broker
+// replaces this one as a voter of the metadata log. A controller never removes its own broker: another broker must first become the
+// controller.
+func (img *Image) removable(b *broker, env Env) bool {
+	return b.Draining && b.topics.len() == 0 && env.Self != b.ID && !img.isReplaceableVoter(b, env.Voters)
+}
+
+// ValidateDrainRate returns an error if a RemoveBroker cannot have this rate. The broker that sends the command also checks the rate,
+// because a controller of an older version would ignore it.
+func (img *Image) ValidateDrainRate(rate int64) error {
+	switch {
+	case rate < 0:
+		return wire.Errorf(wire.InvalidRequest, "the rate of a removal cannot be negative, but is %d", rate)
+	case rate > 0 && !img.Balances():
+		return wire.Errorf(wire.UnsupportedVersion, "a removal cannot have a rate yet: upgrade every broker and run "+
+			"\"troupe cluster finish-upgrade\", or set leader.replication.throttled.rate instead")
+	}
+	return nil
+}
+
+// throttleDrain returns the records that give a broker's drain another rate. The running moves of the drain then divide this rate
+// among them, in the proportion of their present rates.
+func (img *Image) throttleDrain(b *broker, rate int64) []Record {
+	if rate == 0 || rate == b.DrainRate {
+		return nil
+	}
+	records := []Record{&DrainThrottled{Broker: b.ID, Epoch: b.Epoch, Rate: rate}}
+	moves := slices.DeleteFunc(img.Moves(), func(m Move) bool { return m.Goal != balance.Drain || m.From != b.ID })
+	var sum int64
+	for i := range moves {
+		moves[i].Rate = img.rateOf(&moves[i])
+		sum += min(moves[i].Rate, math.MaxInt64-sum)
+	}
+	for i := range moves {
+		moves[i].Budget = sum
+	}
+	if len(moves) > 0 {
+		records = append(records, &MovesChanged{Set: moves})
+	}
+	return records
+}
+
+func (r *DrainThrottled) apply(d *draft) error {
+	b, err := d.registered(r.Broker, r.Epoch)
+	if err != nil {
+		return err
+	}
+	b.DrainRate = r.Rate
+	d.setBroker(b)
+	return nil
+}
+
+func (r *DrainThrottled) fields(f *codec) {
+	number(f, &r.Broker)
+	number(f, &r.Epoch)
+	number(f, &r.Rate)
 }
 
 // isReplaceableVoter reports whether a broker votes on the metadata log although another broker could do so instead. If
@@ -85,52 +162,63 @@ func (img *Image) isReplaceableVoter(b *broker, voters []uint64) bool {
 	})
 }
 
-// brokersBesides returns the brokers that can take over the replicas of a broker: all others that are not being removed.
-func (img *Image) brokersBesides(id wire.BrokerID) []*broker {
-	return slices.DeleteFunc(slices.Clone(img.brokers), func(b *broker) bool { return b.ID == id || b.Draining })
-}
-
 // validateRemoval returns an error if a broker cannot be removed, because the other brokers are too few for the replicas
 // of a partition.
-func (img *Image) validateRemoval(b *broker, others []*broker) error {
-	if len(others) == 0 {
+func (img *Image) validateRemoval(b *broker) error {
+	others, hosts := 0, img.hostsBesides(b.ID)
+	for _, other := range img.brokers {
+		if other.ID != b.ID && !other.Draining {
+			others++
+		}
+	}
+	if others == 0 {
 		return wire.Errorf(wire.InvalidRequest, "broker %d is the last one and cannot be removed", b.ID)
 	}
 	for t, p := range img.hosted(b.ID) {
-		if factor := len(p.target()); factor > len(others) {
+		target := p.target()
+		if len(target) > others {
 			return wire.Errorf(wire.InvalidReplicationFactor,
-				"%s-%d has %d replicas, but without broker %d there are only %d brokers", t.name, p.number, factor, b.ID, len(others))
+				"%s-%d has %d replicas, but without broker %d there are only %d brokers", t.name, p.number, len(target), b.ID, others)
+		}
+		// A removal that has begun waits for other brokers instead.
+		canTake := func(h balance.Host) bool { return h.Usable && !slices.Contains(target, h.ID) }
+		if !b.Draining && slices.Contains(target, b.ID) && !slices.ContainsFunc(hosts, canTake) {
+			return img.noTaker(&p)
 		}
 	}
 	return nil
 }
 
+func (img *Image) noTaker(p *partition) error {
+	return wire.Errorf(wire.InvalidReplicaAssignment,
+		"no broker can take over %s-%d: every other broker is unavailable%s, or has a replica already",
+		img.topic(p.topic).name, p.number, img.orCordoned())
+}
+
 // target returns the replicas that a partition has after its reassignment.
 func (p *partition) target() []wire.BrokerID { return p.brokers(p.all() &^ p.removing) }
 
-// moveAway begins to move a broker's replicas of some partitions to other brokers. It prefers a broker in a rack
-// without a replica of the partition, and then the broker with the fewest replicas. It skips a partition that would have more
-// than MaxReplicas replicas during the move.
-func (img *Image) moveAway(env Env, from wire.BrokerID, others []*broker, moves []partition) ([]PartitionChange, error) {
+// moveAway begins to move a broker's replicas of some partitions to other brokers. It skips a partition that would
+// have more than MaxReplicas replicas during the move.
+func (img *Image) moveAway(env Env, from wire.BrokerID, moves []partition) ([]PartitionChange, error) {
 	if len(moves) == 0 {
 		return nil, nil
 	}
-	load := img.replicaLoad()
+	hosts, load := img.hostsBesides(from), img.replicaLoad()
 	changes := make([]PartitionChange, 0, len(moves))
 	for _, p := range moves {
 		target := slices.Clone(p.target())
 		at := slices.Index(target, from)
-		to := img.leastLoaded(others, load, slices.Delete(slices.Clone(target), at, at+1))
-		if to == nil {
-			return nil, wire.Errorf(wire.InvalidReplicaAssignment,
-				"no broker can take over %s-%d: every other broker is unavailable, or has a replica already", img.topic(p.topic).name, p.number)
+		to := img.chooseHost(hosts, slices.Delete(slices.Clone(target), at, at+1), load)
+		if to == wire.NoBroker {
+			return nil, img.noTaker(&p)
 		}
-		target[at] = to.ID
+		target[at] = to
 		img.reassign(&p, target)
 		if len(p.replicas) > MaxReplicas {
 			continue // another reassignment of the partition has to end first
 		}
-		load[to.ID]++
+		load[to]++
 		r := img.rulesOf(img.topic(p.topic), env, img.availability)
 		img.completeReassignment(&r, &p)
 		changes = append(changes, r.next(&p))
@@ -149,22 +237,4 @@ func (img *Image) replicaLoad() map[wire.BrokerID]int {
 		}
 	}
 	return load
-}
-
-// leastLoaded returns the usable broker that should get another replica of a partition, or nil if there is none. The
-// brokers in the list "present" have a replica already.
-func (img *Image) leastLoaded(brokers []*broker, load map[wire.BrokerID]int, present []wire.BrokerID) (best *broker) {
-	racks := make(map[string]bool, len(present))
-	for _, id := range present {
-		racks[img.broker(id).Rack] = true
-	}
-	for _, b := range brokers {
-		if !b.Usable() || slices.Contains(present, b.ID) {
-			continue
-		}
-		if best == nil || !racks[b.Rack] && racks[best.Rack] || racks[b.Rack] == racks[best.Rack] && load[b.ID] < load[best.ID] {
-			best = b
-		}
-	}
-	return best
 }

@@ -31,8 +31,20 @@ func (c *cluster) catchUp() {
 	}
 }
 
+// withoutBalanceMode removes the setting that a new cluster has, and an upgraded one lacks.
+func (c *cluster) withoutBalanceMode() {
+	c.write([]Record{&ConfigChanged{Resource: allBrokers, Unset: []string{keyBalanceMode}}})
+}
+
+// beforePlanner returns the cluster to the last metadata version without the planner.
+func (c *cluster) beforePlanner() *cluster {
+	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionBalance - 1}})
+	c.withoutBalanceMode()
+	return c
+}
+
 func TestBrokerIsRemovedOnceItsReplicasHaveMoved(t *testing.T) {
-	c := newCluster(t, 4)
+	c := newCluster(t, 4).beforePlanner()
 	c.mustCreate("a", 300, 3)
 	c.mustCreate("b", 7, 1)
 	before := 0
@@ -101,7 +113,7 @@ func TestProgressOfRemovalCountsOnlyReplicasThatMove(t *testing.T) {
 	c.mustCreate("t", 1, MaxReplicas/2)
 	c.mustReassign(all...)
 	reply := c.do(RemoveBroker{Broker: all[0]}).(RemovedBroker)
-	if want := (RemovedBroker{Left: 1}); reply != want {
+	if want := (RemovedBroker{Left: 1, Automatic: true}); reply != want {
 		t.Errorf("progress while a partition has as many replicas as possible = %+v, want %+v", reply, want)
 	}
 }
@@ -131,7 +143,7 @@ func TestBrokerThatTheOthersCannotReplaceIsNotRemoved(t *testing.T) {
 func TestControllersBrokerIsRemovedByTheNextController(t *testing.T) {
 	c := newCluster(t, 2)
 	for range 2 {
-		if reply := c.do(RemoveBroker{Broker: 1}); reply != (RemovedBroker{}) {
+		if reply := c.do(RemoveBroker{Broker: 1}); reply != (RemovedBroker{Automatic: true}) {
 			t.Fatalf("progress while the broker is the controller = %+v, want no progress", reply)
 		}
 	}
@@ -139,7 +151,7 @@ func TestControllersBrokerIsRemovedByTheNextController(t *testing.T) {
 		t.Error("the broker is not marked as being removed, want it marked, so that another broker can replace it as a voter")
 	}
 	c.env.Self = 2
-	if reply := c.do(RemoveBroker{Broker: 1}); reply != (RemovedBroker{Done: true}) {
+	if reply := c.do(RemoveBroker{Broker: 1}); reply != (RemovedBroker{Done: true, Automatic: true}) {
 		t.Errorf("progress with another controller = %+v, want it done", reply)
 	}
 }
@@ -161,7 +173,7 @@ func TestRemovalCanBeCancelled(t *testing.T) {
 }
 
 func TestReplicasOfARemovedBrokerStaySpreadOverRacks(t *testing.T) {
-	c := newCluster(t, 0)
+	c := newCluster(t, 0).beforePlanner()
 	for id, rack := range map[wire.BrokerID]string{1: "a", 2: "a", 3: "b", 4: "b", 5: "c", 6: "c"} {
 		r := registration(id, 1)
 		r.Rack = rack

@@ -68,6 +68,7 @@ var (
 	registeredReply    = structReply((*RegisteredBroker).fields)
 	producerIDsReply   = structReply((*AllocatedProducerIDs).fields)
 	removedReply       = structReply((*RemovedBroker).fields)
+	releasedReply      = structReply((*ReleasedTopics).fields)
 	upgradeReply       = structReply(upgradeProgress)
 	outcomesReply      = listReply(partitionOutcome)
 	createdTopicsReply = listReply(createdTopic)
@@ -97,6 +98,9 @@ func (r *RemovedBroker) fields(f *codec) {
 	f.failure(&r.Err)
 	f.count(&r.Left, &r.Moving)
 	f.bool(&r.Done)
+	if f.includes(r.Automatic) {
+		f.bool(&r.Automatic)
+	}
 }
 
 func upgradeProgress(p *wire.UpgradeProgress, f *codec) {

@@ -13,7 +13,7 @@ import (
 //
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
-//	 [ACLs, quotas, secret, credentials], events, deleted topics]
+//	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers]]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -62,6 +62,9 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 		return nil, err
 	}
 	if err := d.restoreReports(reports); err != nil {
+		return nil, err
+	}
+	if err := d.validateBalancing(); err != nil {
 		return nil, err
 	}
 	d.defaults = defaultsFrom(d.sources(nil))
@@ -199,15 +202,21 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	f.settings(&img.clusterConfigs)
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
-	hasDeletions := img.deleted.len() > 0
-	if f.includes(img.secured() || len(img.events) > 0 || hasDeletions) {
+	// The remaining parts are written up to the last one that has content.
+	withBalancing := img.hasBalancing()
+	withDeletions := withBalancing || img.deleted.len() > 0
+	withEvents := withDeletions || len(img.events) > 0
+	if f.includes(withEvents || img.secured()) {
 		f.structure(img.securityFields)
 	}
-	if f.includes(len(img.events) > 0 || hasDeletions) {
+	if f.includes(withEvents) {
 		list(f, &img.events, eventFields)
 	}
-	if f.includes(hasDeletions) {
+	if f.includes(withDeletions) {
 		img.deletionFields(f)
+	}
+	if f.includes(withBalancing) {
+		f.structure(img.balancingFields)
 	}
 }
 
@@ -280,11 +289,7 @@ func directoryBytes(dirs []directory) []byte {
 	if !slices.ContainsFunc(dirs, func(dir directory) bool { return dir != 0 }) {
 		return nil
 	}
-	bytes := make([]byte, len(dirs))
-	for i, dir := range dirs {
-		bytes[i] = byte(dir)
-	}
-	return bytes
+	return slices.Clone(dirs)
 }
 
 // replicaDirs returns the directories of n replicas from their bytes in a record or snapshot.
@@ -292,11 +297,7 @@ func replicaDirs(b []byte, n int) []directory {
 	if len(b) == 0 {
 		return make([]directory, n)
 	}
-	dirs := make([]directory, len(b))
-	for i := range b {
-		dirs[i] = directory(b[i])
-	}
-	return dirs
+	return slices.Clone(b)
 }
 
 func (p *partition) fields(f *codec) {

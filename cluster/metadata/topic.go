@@ -41,7 +41,7 @@ type chunk struct {
 
 // directory is the number of a log directory of a broker, counted from 1 in the order in which the broker first
 // registered them. 0 is an unknown directory.
-type directory uint8
+type directory = uint8
 
 // state is the state of one partition in the metadata log. A set of replicas has one bit for each replica.
 type state struct {
