@@ -1,10 +1,15 @@
 package actors
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -142,4 +147,122 @@ func TestThrottleEndsWithItsRateAndSparesInSyncReplicas(t *testing.T) {
 			t.Errorf("produce to a partition whose listed replicas are in sync = %v, want no error", reply.Err)
 		}
 	})
+}
+
+// copyWhileGrowing calls begin, which must start to copy partition 0 of fillOrders from broker 1 to broker 3 at the given rate.
+// It appends 1 MB per second meanwhile, and checks that the copy gains on the log end by the rate, no more and no less.
+func (cl *cluster) copyWhileGrowing(topic wire.TopicID, rate float64, begin func()) {
+	cl.t.Helper()
+	appendTenth := func() {
+		var b record.Builder
+		b.Append(time.Now().UnixMilli(), nil, make([]byte, 100_000), nil)
+		var r replies
+		cl.members[1].produce(&r, 0, topic, wire.AcksAll, b.Finish(wire.NoProducer, -1, -1))
+		synctest.Wait()
+	}
+	partitionOn := func(id wire.BrokerID) (size int64, exists bool) {
+		for _, p := range cl.members[id].LogDirs()[0].Partitions {
+			if p.Topic == "orders" && p.Partition == 0 {
+				return p.Bytes, true
+			}
+		}
+		return 0, false
+	}
+	for range 100 {
+		appendTenth()
+	}
+	size, _ := partitionOn(1)
+	begin()
+	// The leader sends whole pieces. So it may owe one piece that new records have nearly paid for, and one that waits for the rate.
+	const piece = 1<<20 + 100_000 // with the growth between two looks
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		appendTenth()
+		seconds := time.Since(began).Seconds()
+		led, exists := partitionOn(1)
+		copied, _ := partitionOn(3)
+		gained := float64(size)
+		if exists {
+			gained -= float64(led - copied)
+		}
+		if gained > rate*seconds+piece || gained < rate*seconds-2*piece {
+			cl.t.Fatalf("after %.1f s, the copy has gained %.0f bytes on the log end, want about %.0f for each second", seconds, gained, rate)
+		}
+		if gained == float64(size) {
+			return
+		}
+	}
+}
+
+func TestThrottledCopyCatchesUpWithLogThatGrowsFasterThanRate(t *testing.T) {
+	for _, rate := range []string{"leader.replication.throttled.rate=500000", "follower.replication.throttled.rate=500000"} {
+		t.Run(rate, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl := startCluster(t, 3)
+				defer cl.end()
+				topic := cl.createOrdersOn(1)
+				cl.any().alter(ordersConfig, "follower.replication.throttled.replicas=*")
+				cl.any().alter(allBrokersConfig, rate)
+				cl.copyWhileGrowing(topic, 500_000, func() {
+					move := wire.AlterReassignments{Partitions: []wire.Reassignment{{Topic: "orders", Replicas: []wire.BrokerID{1, 3}}}}
+					if outcomes, err := cl.any().AlterReassignments(t.Context(), move); err != nil || outcomes[0].Err != nil {
+						t.Fatalf("outcomes of the reassignment = %+v, %v; want no error", outcomes, err)
+					}
+				})
+				cl.inSync(topic, 1, 2)
+			})
+		})
+	}
+}
+
+func TestMoveGainsOnLogEndByLowerOfItsRateAndOperatorsRate(t *testing.T) {
+	for name, rates := range map[string]struct{ move, operator int64 }{
+		"own rate":        {500_000, metadata.Unthrottled},
+		"lower own rate":  {500_000, 5_000_000},
+		"operator's rate": {5_000_000, 500_000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl := startCluster(t, 3)
+				defer cl.end()
+				topic := cl.createOrdersOn(1)
+				cl.any().alter(allBrokersConfig, "balance.mode=full", fmt.Sprint("leader.replication.throttled.rate=", rates.operator))
+				cl.copyWhileGrowing(topic, 500_000, func() { cl.moveOrdersToThird(topic, rates.move) })
+				cl.await("broker 3 has the only replica", func() bool {
+					p, _ := cl.any().View().Partition(topic, 0)
+					return slices.Equal(p.Replicas, []wire.BrokerID{3})
+				})
+			})
+		})
+	}
+}
+
+// moveOrdersToThird begins a move from broker 1 to broker 3, as the planner does.
+func (cl *cluster) moveOrdersToThird(topic wire.TopicID, rate int64) {
+	cl.t.Helper()
+	c := cl.members[cl.any().View().Controller()]
+	if _, err := controller.AskFor[metadata.ReleasedTopics](cl.t.Context(), c.client, metadata.ReleaseTopics{All: true}); err != nil {
+		cl.t.Fatal(err)
+	}
+	synctest.Wait()
+	image := c.sys.Image.Load()
+	p, _ := image.Partition(topic, 0)
+	begun, err := controller.AskFor[int](cl.t.Context(), c.client, metadata.ChangeMoves{Index: image.Index(), Begin: []balance.Move{{
+		TopicPartition: wire.TopicPartition{Topic: topic}, Epoch: p.PartitionEpoch, Goal: balance.Shares,
+		Target: []wire.BrokerID{3}, From: 1, To: 3, BytesPerSecond: rate,
+	}}})
+	if begun != 1 || err != nil {
+		cl.t.Fatalf("moves begun = %d, %v; want 1", begun, err)
+	}
+}
+
+// createOrdersOn creates the topic orders with one partition, which has the given replicas.
+func (cl *cluster) createOrdersOn(replicas ...wire.BrokerID) wire.TopicID {
+	cl.t.Helper()
+	cl.awaitReady()
+	topic := wire.NewTopic{Name: "orders", Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{replicas}}
+	created := cl.any().CreateTopics(cl.t.Context(), []wire.NewTopic{topic}, false)[0]
+	if created.Err != nil {
+		cl.t.Fatal(created.Err)
+	}
+	return created.ID
 }

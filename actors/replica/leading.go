@@ -24,6 +24,8 @@ func (r *replicaActor) leading(ctx actor.Context) {
 		r.onPosition(msg)
 	case *catchUpRead:
 		r.onCatchUpRead(msg)
+	case *grant:
+		r.onGrant(msg)
 	case *announceTick:
 		r.onAnnounceTick(msg)
 	case *leaderTick:

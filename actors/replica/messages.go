@@ -89,6 +89,7 @@ type catchUpRead struct {
 	buffer     *wire.Buffer
 	from, next wire.Offset
 	lastEpoch  wire.LeaderEpoch // leader epoch of the last batch
+	withheld   int64            // size in bytes of a piece that was not read, because it must wait for the throttles; otherwise 0
 	err        error
 }
 

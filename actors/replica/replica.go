@@ -146,7 +146,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		msg.buffer.Release()
 	case *logSynced, *applyRetention, *stopServing, *deadlineTick, *leaderTick, *announceTick,
 		*system.LinkUp, *system.LinkDown, *system.LinkRoom, *producersRecovered,
-		*partitionsAdded, *askAgainTick,
+		*partitionsAdded, *askAgainTick, *grant,
 		*wire.Probe, *wire.Truncate, *wire.Position, *wire.Appended: // the present role does not use them
 	default:
 		if !r.refuseShares(msg) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -24,7 +23,8 @@ type streams struct {
 	all       []*stream    // in the order of the replicas, without the leader itself
 	tick      system.Alarm // sends a leaderTick
 	announce  *time.Timer
-	announced bool // an announceTick is scheduled
+	announced bool      // an announceTick is scheduled
+	move      *throttle // limit of the running move, which the followers that it adds share; nil without a move
 }
 
 // stream keeps track of what the leader has sent to one follower.
@@ -36,8 +36,10 @@ type stream struct {
 	reading  bool         // the leader has requested a piece of the log for this follower, and does not have it yet
 	full     bool         // the link has no room until a LinkRoom arrives
 
-	throttles []*throttle        // limits for this follower while it is not in sync
-	cancel    context.CancelFunc // ends the wait of the requested piece for the throttles; nil if no piece waits for them
+	throttles []*throttle  // limits for this follower while it is not in sync
+	pace      replica.Pace // has an effect only with throttles
+	piece     int64        // size in bytes of the piece that waits for the throttles, or 0
+	grant     *grant       // pending request to the throttles, or nil
 }
 
 type sentAppend struct {
@@ -64,7 +66,7 @@ const (
 // stream.
 func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 	before := s.all
-	s.all = nil
+	s.all, s.move = nil, keepMove(msg.throttles, s.move)
 	for i, pid := range msg.replicas {
 		id := msg.leadership.Replicas[i]
 		if id == msg.leadership.Self || pid == nil {
@@ -76,9 +78,9 @@ func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 				next = old
 			}
 		}
-		if !slices.Equal(next.throttles, msg.throttles[id]) {
+		if limits := withMove(msg.throttles[id], s.move); !slices.Equal(next.throttles, limits) {
 			next.stopWaiting()
-			next.throttles = msg.throttles[id]
+			next.throttles, next.pace = limits, replica.Pace{}
 		}
 		if s.all = append(s.all, next); !slices.Contains(before, next) {
 			begun = append(begun, next)
@@ -125,19 +127,19 @@ func (s *streams) end() {
 	*s = streams{}
 }
 
-// stopWaiting cancels the requested piece if it waits for throttles. The replica then gets a catchUpRead without a buffer.
+// stopWaiting cancels the pending request to the throttles.
 func (s *stream) stopWaiting() {
-	if s.cancel != nil {
-		s.cancel()
-		s.cancel = nil
+	if s.grant != nil {
+		s.grant.cancel()
 	}
+	s.grant, s.piece = nil, 0
 }
 
 // restart clears the list of unacknowledged batches. Either these batches are lost, or a later acknowledgement of the
 // follower includes them.
 func (s *stream) restart() {
-	s.inFlight, s.sent, s.full = 0, nil, false
-	s.stopWaiting() // the piece would use up the rate, and the follower may need another one now
+	s.inFlight, s.sent, s.full, s.piece = 0, nil, false, 0
+	s.pace.Interrupted()
 }
 
 // sendTo sends a Truncate, or a Probe, which asks a follower for the offsets of its log. Earlier appends no longer count
@@ -157,6 +159,7 @@ func (r *replicaActor) sendTo(m replica.Directed) {
 // batch begins.
 func (r *replicaActor) pushTail(m *produceMsg, end wire.Offset) {
 	for _, s := range r.streams.all {
+		s.pace.Appended(int64(len(m.Batches)))
 		from, _, due := r.leader.Due(s.broker)
 		if !due || from != m.base || s.reading || s.full || s.inFlight >= streamWindow {
 			continue
@@ -187,37 +190,35 @@ func (r *replicaActor) catchUp(s *stream) {
 	if !due || s.reading || s.full || s.inFlight >= streamWindow {
 		return
 	}
-	s.reading = true
-	read := &catchUpRead{generation: r.generation, epoch: r.epoch, stream: s, from: from}
-	log, self, sys := r.log, r.self, r.sys
-	if !throttled {
-		end := log.EndOffset()
-		sys.Background(func() {
-			read.fill(log, end)
-			sys.Send(self, read)
-		})
+	if price := s.pace.Price(s.piece); price > 0 {
+		r.requestGrant(s, price)
 		return
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	s.cancel = cancel
-	limits := s.throttles
-	sys.Go(func() {
-		defer cancel()
-		// The log may grow during the wait. The piece must reach the new end, or the follower would never catch up.
-		pace(ctx, sys, limits, func() int { return read.fill(log, log.EndOffset()) })
-		if !sys.IsEnding() {
-			sys.Send(self, read)
+	s.reading = true
+	read := &catchUpRead{generation: r.generation, epoch: r.epoch, stream: s, from: from}
+	log, end, pace, self, sys := r.log, r.log.EndOffset(), s.pace, r.self, r.sys
+	sys.Background(func() {
+		if throttled {
+			read.measure(log, end, pace)
 		}
+		if read.err == nil && read.withheld == 0 {
+			read.buffer, read.next, read.lastEpoch, read.err = log.ReadBuffer(from, end, catchUpBytes)
+		}
+		sys.Send(self, read)
 	})
 }
 
-// fill reads the piece, at most up to the offset end, and returns its size in bytes.
-func (m *catchUpRead) fill(log *storage.Log, end wire.Offset) int {
-	m.buffer, m.next, m.lastEpoch, m.err = log.ReadBuffer(m.from, end, catchUpBytes)
-	if m.buffer == nil {
-		return 0
+// measure withholds the piece, which ends at the offset end or earlier, if the throttles must grant bytes for it. So a piece
+// needs no memory while it waits.
+func (m *catchUpRead) measure(log *storage.Log, end wire.Offset, pace replica.Pace) {
+	var records wire.Records
+	if records, m.err = log.Read(m.from, end, catchUpBytes, true); m.err != nil || records.Length == 0 {
+		return
 	}
-	return len(m.buffer.Bytes)
+	if size := int64(records.Length); pace.Price(size) > 0 {
+		m.withheld = size
+	}
+	records.Release()
 }
 
 func (r *replicaActor) onCatchUpRead(msg *catchUpRead) {
@@ -226,7 +227,7 @@ func (r *replicaActor) onCatchUpRead(msg *catchUpRead) {
 		msg.buffer.Release()
 		return
 	}
-	s.reading, s.cancel = false, nil
+	s.reading, s.piece = false, 0
 	from, _, due := r.leader.Due(s.broker)
 	switch {
 	case !due || from != msg.from:
@@ -235,6 +236,8 @@ func (r *replicaActor) onCatchUpRead(msg *catchUpRead) {
 		r.logger.Error("log cannot be read for a follower", "peer", s.broker, "offset", msg.from, "err", msg.err)
 		r.streams.tick.Set(r.sys.Now().Add(readAgainAfter)) // the tick reads the log again
 		return
+	case msg.withheld > 0:
+		s.piece = msg.withheld
 	case msg.buffer != nil:
 		r.sendAppend(s, msg.buffer.Bytes, msg.buffer, msg.next, msg.lastEpoch)
 	}
@@ -252,6 +255,7 @@ func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer
 		if len(batches) > 0 {
 			s.sent = append(s.sent, sentAppend{next, len(batches)})
 			s.inFlight += len(batches)
+			s.pace.Sent(int64(len(batches)))
 		}
 	case errors.Is(err, peer.ErrFull):
 		s.full = true
@@ -289,6 +293,7 @@ func (r *replicaActor) onLinkUp(msg *system.LinkUp) {
 func (r *replicaActor) onLinkDown(msg *system.LinkDown) {
 	if s := r.streams.of(msg.Broker); s != nil && s.pid.Address == system.AddressOf(msg.Broker, msg.Incarnation) {
 		s.restart()
+		s.stopWaiting()
 		r.leader.LinkDown(msg.Broker)
 		r.streams.arm(r, false)
 	}

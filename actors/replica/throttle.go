@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/system"
@@ -21,12 +23,21 @@ func newThrottles() throttles {
 }
 
 // of returns the throttles of each throttled follower of a partition, or nil if another broker leads the partition. The
-// throttle for all followers is always the last one, so two calls of pace never wait for each other.
+// throttle of a move is always the first one, and the throttle for all followers the last one. So two calls of acquire never
+// wait for each other, and a slow move does not delay other partitions.
 func (t *throttles) of(image *metadata.Local, tp wire.TopicPartition, state *wire.Partition) map[wire.BrokerID][]*throttle {
 	if state.Leader != image.Self || len(state.ISR) == len(state.Replicas) {
 		return nil
 	}
 	limits := make(map[wire.BrokerID][]*throttle)
+	if _, moving := image.MoveRate(tp); moving {
+		move := newMoveThrottle(image, tp)
+		for _, id := range state.Replicas {
+			if image.CopiedByMove(tp, id) && !slices.Contains(state.ISR, id) {
+				limits[id] = []*throttle{move}
+			}
+		}
+	}
 	for _, id := range state.Replicas {
 		byLeaderRate, byFollowerRate := image.Throttled(tp, id)
 		if byFollowerRate {
@@ -42,15 +53,16 @@ func (t *throttles) of(image *metadata.Local, tp wire.TopicPartition, state *wir
 	return limits
 }
 
-// throttle limits the rate at which pieces of logs are read for followers. The partitions take turns, one piece at a time.
-// Otherwise all partitions would send a piece at the same moment.
+// throttle limits the rate at which pieces of logs are copied to followers. The followers take turns, one piece at a time.
+// Otherwise all partitions would send a piece at the same moment. replica.Pace decides which bytes count.
 type throttle struct {
 	rateIn func(*metadata.Local) int64 // computes the rate from an image
+	ofMove bool                        // the throttle limits one partition, while the controller moves it
 	turn   chan struct{}               // of capacity 1; the goroutine that has filled it owns the fields below
 
 	index uint64    // index of the image from which the rate was computed
 	rate  int64     // bytes per second; 0 or metadata.Unthrottled: no limit
-	free  time.Time // when the next bytes may be sent
+	last  time.Time // when the throttle last granted bytes; zero before the first request
 }
 
 // throttleLook is the longest pause before a throttle checks whether its rate has changed.
@@ -60,54 +72,109 @@ func newThrottle(rateIn func(*metadata.Local) int64) *throttle {
 	return &throttle{rateIn: rateIn, turn: make(chan struct{}, 1)}
 }
 
-// pace waits until all limits allow another piece. It then calls read, which returns the size of the piece in bytes. If ctx ends or
-// the broker stops first, pace does not call read.
-func pace(ctx context.Context, sys *system.System, limits []*throttle, read func() int) {
+// newMoveThrottle returns a throttle with the rate of a partition's move. The throttle takes its first rate from the given
+// image, because the broker may not have published this image yet.
+func newMoveThrottle(image *metadata.Local, tp wire.TopicPartition) *throttle {
+	t := newThrottle(func(image *metadata.Local) int64 {
+		if rate, moving := image.MoveRate(tp); moving {
+			return rate
+		}
+		return metadata.Unthrottled
+	})
+	t.ofMove = true
+	t.follow(image)
+	return t
+}
+
+// keepMove returns the throttle of the move among a partition's throttles, or nil. The Host creates this throttle anew for each
+// change of the partition, so keepMove returns the leader's present one instead, if there is one.
+func keepMove(all map[wire.BrokerID][]*throttle, present *throttle) *throttle {
+	for _, limits := range all {
+		if limits[0].ofMove {
+			return cmp.Or(present, limits[0])
+		}
+	}
+	return nil
+}
+
+// withMove returns the throttles of a follower, with the result of keepMove as the throttle of the move.
+func withMove(limits []*throttle, move *throttle) []*throttle {
+	if len(limits) == 0 || !limits[0].ofMove {
+		return limits
+	}
+	return append([]*throttle{move}, limits[1:]...)
+}
+
+// grant is the request of a stream to its throttles. The replica actor gets it as a message once the bytes are granted.
+type grant struct {
+	stream *stream // only the replica actor uses its fields
+	bytes  int64
+	cancel context.CancelFunc
+}
+
+// requestGrant asks the throttles of a stream for bytes, unless a request is pending. During the wait, the leader still
+// sends the pieces that new records pay for.
+func (r *replicaActor) requestGrant(s *stream, bytes int64) {
+	if s.grant != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.grant = &grant{stream: s, bytes: bytes, cancel: cancel}
+	request, limits, self, sys := s.grant, s.throttles, r.self, r.sys
+	sys.Go(func() {
+		defer cancel()
+		if acquire(ctx, sys, limits, bytes) && !sys.IsEnding() {
+			sys.Send(self, request)
+		}
+	})
+}
+
+func (r *replicaActor) onGrant(msg *grant) {
+	if s := msg.stream; s.grant == msg { // otherwise the request was cancelled
+		s.grant = nil
+		s.pace.Granted(msg.bytes)
+		r.catchUp(s)
+	}
+}
+
+// acquire waits until all limits have granted the bytes. It returns false if ctx ends or the broker stops first.
+func acquire(ctx context.Context, sys *system.System, limits []*throttle, bytes int64) bool {
 	for _, t := range limits {
 		select {
 		case t.turn <- struct{}{}:
 		case <-ctx.Done():
-			return
+			return false
 		}
 		defer func() { <-t.turn }()
-		for t.follow(sys.Image.Load()); t.wait(sys.Now()) > 0; t.follow(sys.Image.Load()) {
-			if !sys.Pause(ctx, min(t.wait(sys.Now()), throttleLook)) {
-				return
+		for t.follow(sys.Image.Load()); t.wait(bytes, sys.Now()) > 0; t.follow(sys.Image.Load()) {
+			if !sys.Pause(ctx, min(t.wait(bytes, sys.Now()), throttleLook)) {
+				return false
 			}
 		}
 	}
-	began := sys.Now()
-	n := read()
+	now := sys.Now()
 	for _, t := range limits {
-		t.spend(n, began)
+		t.last = now
 	}
+	return true
 }
 
-// follow takes the rate from an image.
+// follow takes the rate from an image, unless the rate is from a newer one.
 func (t *throttle) follow(image *metadata.Local) {
-	if t.index != image.Index() {
-		t.index = image.Index()
-		t.set(t.rateIn(image))
+	if t.index < image.Index() {
+		t.index, t.rate = image.Index(), t.rateIn(image)
 	}
 }
 
-// set changes the rate.
-func (t *throttle) set(rate int64) {
-	if t.rate != rate {
-		t.rate, t.free = rate, time.Time{} // the waiting time was computed with the old rate
+// wait returns how long to wait before the bytes may be granted. After an idle time, one piece passes at once. But the first
+// piece of a move waits, too: otherwise the moves of many small partitions would have no limit.
+func (t *throttle) wait(bytes int64, now time.Time) time.Duration {
+	if t.ofMove && t.last.IsZero() {
+		t.last = now
 	}
-}
-
-// wait returns how long to wait before more bytes may be sent.
-func (t *throttle) wait(now time.Time) time.Duration { return max(0, t.free.Sub(now)) }
-
-// spend delays the next bytes, because n bytes were sent.
-func (t *throttle) spend(n int, now time.Time) {
 	if t.rate == 0 || t.rate == metadata.Unthrottled {
-		return
+		return 0
 	}
-	if t.free.Before(now) {
-		t.free = now
-	}
-	t.free = t.free.Add(time.Duration(float64(n) / float64(t.rate) * float64(time.Second)))
+	free := t.last.Add(time.Duration(float64(bytes) / float64(t.rate) * float64(time.Second)))
+	return max(0, free.Sub(now))
 }

@@ -1,38 +1,42 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 func TestThrottleSpreadsBytesOverTime(t *testing.T) {
-	var limit throttle
 	now := time.Unix(1000, 0)
-	limit.spend(1<<30, now)
-	if wait := limit.wait(now); wait != 0 {
-		t.Errorf("wait without a rate = %v, want 0", wait)
-	}
-	limit.set(1000)
-	for i, want := range []time.Duration{0, 500 * time.Millisecond, time.Second} {
-		if wait := limit.wait(now); wait != want {
-			t.Errorf("wait after %d times 500 bytes = %v, want %v", i, wait, want)
+	for name, c := range map[string]struct {
+		limit throttle
+		want  time.Duration
+	}{
+		"without a rate":                {throttle{last: now}, 0},
+		"as the first piece":            {throttle{rate: 1000}, 0},
+		"as the first piece of a move":  {throttle{rate: 1000, ofMove: true}, 500 * time.Millisecond},
+		"right after another piece":     {throttle{rate: 1000, last: now}, 500 * time.Millisecond},
+		"200 ms after another piece":    {throttle{rate: 1000, last: now.Add(-200 * time.Millisecond)}, 300 * time.Millisecond},
+		"an hour after another piece":   {throttle{rate: 1000, last: now.Add(-time.Hour)}, 0},
+		"after a piece, at a high rate": {throttle{rate: 500_000, last: now}, time.Millisecond},
+	} {
+		if wait := c.limit.wait(500, now); wait != c.want {
+			t.Errorf("wait for 500 bytes %s = %v, want %v", name, wait, c.want)
 		}
-		limit.spend(500, now)
 	}
-	now = now.Add(time.Hour)
-	if wait := limit.wait(now); wait != 0 {
-		t.Errorf("wait after an hour without bytes = %v, want 0", wait)
+}
+
+func TestLeaderKeepsThrottleOfMoveWhilePartitionChanges(t *testing.T) {
+	first, second, shared := &throttle{ofMove: true}, &throttle{ofMove: true}, &throttle{}
+	move := keepMove(map[wire.BrokerID][]*throttle{2: {shared}, 3: {first, shared}}, nil)
+	changed := map[wire.BrokerID][]*throttle{2: {shared}, 3: {second, shared}}
+	move = keepMove(changed, move)
+	if !slices.Equal(withMove(changed[3], move), []*throttle{first, shared}) || !slices.Equal(withMove(changed[2], move), changed[2]) {
+		t.Error("the throttles of the followers have changed, want the same ones, because a new throttle restarts the wait")
 	}
-	limit.spend(1000, now)
-	if wait := limit.wait(now); wait != time.Second {
-		t.Errorf("wait after 1000 bytes that follow an idle hour = %v, want 1s, because an idle time does not allow a burst", wait)
-	}
-	limit.set(1000)
-	if wait := limit.wait(now); wait != time.Second {
-		t.Errorf("wait after the same rate was set again = %v, want 1s as before", wait)
-	}
-	limit.set(1 << 20)
-	if wait := limit.wait(now); wait != 0 {
-		t.Errorf("wait after another rate was set = %v, want 0", wait)
+	if keepMove(map[wire.BrokerID][]*throttle{2: {shared}}, move) != nil {
+		t.Error("the throttle of a finished move is kept, want none")
 	}
 }

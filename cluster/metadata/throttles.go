@@ -14,6 +14,8 @@ import (
 // leads a throttled replica of a follower gets an equal share of the follower's rate. All leaders compute the same shares from the
 // metadata image, so they exchange no messages.
 //
+// The rates limit only the copy. Records that producers append meanwhile do not count: see Pace in package replica.
+//
 // Kafka: the follower enforces its own rate, and the traffic of in-sync replicas in the lists uses up a part of each rate.
 
 const (
