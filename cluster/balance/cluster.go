@@ -87,7 +87,7 @@ type Topic struct {
 type Partition struct {
 	Replicas    []wire.BrokerID // the preferred leader first; during a reassignment, the old and the new replicas
 	Directories []uint8         // directory number of each replica; 0 or a missing item stands for an unknown directory
-	Bytes       int64           // size of the leader's log, or else of the largest reported log; 0 if it is too small to be reported
+	Bytes       int64           // size of the largest reported log; 0 if none is reported
 	Epoch       wire.PartitionEpoch
 	Leader      wire.BrokerID // wire.NoBroker if there is none
 	ISR         uint16
@@ -95,7 +95,8 @@ type Partition struct {
 	Removing    uint16
 }
 
-// Running is a reassignment that a planner has begun.
+// Running is a reassignment that a planner has begun. A replica that is rebuilt in another directory of its broker is in the set
+// Adding, and the set Removing is empty.
 type Running struct {
 	wire.TopicPartition
 	Goal           Goal

@@ -19,11 +19,6 @@ func IsFull(sizeBytes, freeBytes int64) bool {
 	return sizeBytes > 0 && sizeBytes-freeBytes > percent(sizeBytes, fullPercent)
 }
 
-// fullPercent is the use of a disk above which the planner relieves it.
-const fullPercent = 85
-
-func percent(n, p int64) int64 { return n/100*p + n%100*p/100 }
-
 // Place chooses the brokers for count new partitions of a topic, beginning with partition number first. The hosts must be sorted
 // by id. Place returns nil if they are fewer than the replication factor, or if none is usable.
 //
