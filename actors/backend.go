@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/controller"
-	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -147,33 +145,6 @@ func (b *Broker) InitProducerID(ctx context.Context, q wire.InitProducerID) (wir
 	return wire.ProducerIdentity{Producer: id, Epoch: 0}, nil
 }
 
-// LogDirs describes the log directories and the logs in them.
-func (b *Broker) LogDirs() []wire.LogDir {
-	dirs := make([]wire.LogDir, 0, len(b.dirs))
-	index := make(map[*storage.Dir]int)
-	for _, d := range b.dirs {
-		index[d] = len(dirs)
-		described := wire.LogDir{Path: d.Path()}
-		described.TotalBytes, described.UsableBytes = d.Usage()
-		if d.Err() != nil {
-			described.Err = wire.KafkaStorageError
-		}
-		dirs = append(dirs, described)
-	}
-	b.partitions.Each(func(p *replica.Partition) bool {
-		if log := p.Log(); log != nil {
-			if i, ok := index[log.Dir()]; ok {
-				dirs[i].Partitions = append(dirs[i].Partitions, wire.LogDirPartition{Topic: p.Topic, Partition: p.TP.Partition, Bytes: log.Size()})
-			}
-		}
-		return true
-	})
-	for _, path := range b.cfg.Offline {
-		dirs = append(dirs, wire.LogDir{Path: path, Err: wire.KafkaStorageError, TotalBytes: -1, UsableBytes: -1})
-	}
-	return dirs
-}
-
 // CreateTopics creates topics. Each topic has its own result.
 func (b *Broker) CreateTopics(ctx context.Context, topics []wire.NewTopic, validateOnly bool) []wire.CreatedTopic {
 	created, err := controller.AskFor[[]wire.CreatedTopic](ctx, b.client, metadata.CreateTopics{
@@ -247,7 +218,9 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []wire.AlterConfigs, 
 			errs[i] = b.alterLogger(change, validateOnly)
 			continue
 		}
-		asked, places = append(asked, change), append(places, i)
+		if errs[i] = b.validateCordons(change); errs[i] == nil {
+			asked, places = append(asked, change), append(places, i)
+		}
 	}
 	if len(asked) > 0 {
 		for i, err := range b.askForErrors(ctx, metadata.AlterConfigs{Changes: asked, ValidateOnly: validateOnly}, len(asked)) {

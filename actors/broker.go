@@ -41,6 +41,7 @@ type Broker struct {
 	membership  *controller.Membership
 	disks       *controller.Disks
 	partitions  *replica.Partitions
+	dirMoves    *replica.DirMoves
 	producerIDs *controller.ProducerIDs
 	groups      *group.Groups
 
@@ -198,6 +199,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 		AskShareState: askShareState,
 		CreateTopic:   b.createTopic,
 	})
+	b.dirMoves = replica.NewDirMoves(b.partitions, b.client, deps.Dirs)
 	if err := b.partitions.StartInquiries(); err != nil {
 		return nil, err
 	}
@@ -232,7 +234,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
 		uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
-			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Metrics: metrics.replica,
+			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
 			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning,
 			Coordinated: map[string]func(*replica.Partition){
 				wire.OffsetsTopic: b.groups.Shards().Watch, wire.TransactionsTopic: b.transactions.Shards().Watch,

@@ -30,6 +30,8 @@ type cluster struct {
 	joins map[wire.BrokerID]bool // brokers with a blank metadata log, which copy the log of other brokers at the next start
 	tune  func(*Config)          // changes the configuration of each broker that starts; or nil
 
+	secondDir string // a log directory besides /data for each broker that starts; or ""
+
 	mu      sync.Mutex
 	members map[wire.BrokerID]*testBroker // running brokers
 }
@@ -128,6 +130,11 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 		cl.tune(&cfg)
 	}
 	cfg.Registration.Directories = []metadata.DirectoryID{metadata.DirectoryID(identity.DirectoryID)}
+	if cl.secondDir != "" {
+		second := openDir(cl.t, c.disk, cl.secondDir)
+		c.dirs = append(c.dirs, second)
+		cfg.Registration.Directories = append(cfg.Registration.Directories, metadata.DirectoryID(second.Identity().DirectoryID))
+	}
 	c.Broker, err = Start(ctx, cfg, Dependencies{
 		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
 		Connections: twoConnections,

@@ -65,16 +65,29 @@ func (d *Dir) MarkAllStray() error {
 			return err
 		}
 	}
+	held, err := d.HeldLogs()
+	if err != nil {
+		return err
+	}
+	for _, h := range held {
+		if err := h.MarkStray(); err != nil {
+			return err
+		}
+	}
 	return d.fsys.SyncDir(d.path)
+}
+
+// uniqueName returns "NAME.<32 hex digits>MARK", with a shortened NAME if necessary.
+func uniqueName(name, mark string) string {
+	var unique [16]byte
+	_, _ = rand.Read(unique[:]) // never fails
+	suffix := "." + hex.EncodeToString(unique[:]) + mark
+	return name[:min(len(name), maxNameBytes-len(suffix))] + suffix
 }
 
 // renameAway renames a partition's directory to "topic-partition.<32 hex digits>MARK".
 func (d *Dir) renameAway(at partitionName, mark string) error {
-	var unique [16]byte
-	_, _ = rand.Read(unique[:]) // never fails
-	suffix := "." + hex.EncodeToString(unique[:]) + mark
-	name := at.String()
-	name = name[:min(len(name), maxNameBytes-len(suffix))] + suffix
+	name := uniqueName(at.String(), mark)
 	d.mu.Lock()
 	if p := d.partitions[at]; mark == strayDirMark && p != nil && p.recovery > 0 {
 		// The topic id in the directory may be damaged. Then the next log of this name lacks these records.

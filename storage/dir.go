@@ -153,6 +153,14 @@ func (d *Dir) load() error {
 	for _, name := range names {
 		d.partitions[name] = &partitionState{recovery: recovery[name], start: starts[name], hw: hws[name], cleaned: cleaned[name], recovered: boots.logs[name]}
 	}
+	for name := range recovery {
+		if d.partitions[name] != nil {
+			continue
+		}
+		if held, _ := d.holds(name); held { // otherwise keepMissing keeps the recovery point
+			d.partitions[name] = &partitionState{recovery: recovery[name], start: starts[name], hw: hws[name], cleaned: cleaned[name]}
+		}
+	}
 	gone := func(name partitionName) bool { return d.partitions[name] == nil }
 	if anyKey(recovery, gone) || anyKey(starts, gone) || anyKey(hws, gone) || anyKey(cleaned, gone) || anyKey(boots.logs, gone) {
 		d.noteLowering(dueAll)
@@ -303,6 +311,18 @@ func (d *Dir) Usage() (total, free int64) {
 		return -1, -1
 	}
 	return total, free
+}
+
+// Disk identifies the file system of the directory, and returns its size and free space in bytes. Directories on one file system
+// have the same device; 0 means unknown. Unlike in Usage, the size lacks the space that only root may use.
+func (d *Dir) Disk() (device uint64, size, free int64) {
+	if disks, ok := d.fsys.(diskFS); ok && d.Err() == nil {
+		if device, size, free, err := disks.Disk(d.path); err == nil {
+			return device, size, free
+		}
+	}
+	size, free = d.Usage()
+	return 0, size, free
 }
 
 // track adds a log to the keeper's list of logs to checkpoint.

@@ -83,6 +83,7 @@ func (l *Log) repairEpoch(f *openFile, s *segment, position int64, h *record.Hea
 		}
 		return
 	}
+	s.repairs.Add(1)
 	l.dir.metrics.CorruptBatches.Inc()
 	l.dir.log.Warn("leader epoch of a batch was damaged and is corrected", "topic", l.ref.Topic, "partition", l.ref.Partition,
 		"file", l.file(s.base, logSuffix), "position", position, "offset", h.BaseOffset, "leader_epoch", want, "found", h.LeaderEpoch)

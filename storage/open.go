@@ -93,6 +93,9 @@ func (d *Dir) ensurePartitionDir(l *Log) error {
 		if listErr != nil && !isMissing(listErr) {
 			return listErr
 		}
+		if err := d.checkNotHeld(l.ref); err != nil {
+			return err
+		}
 		if !isUnfinished(entries) {
 			if err := l.setAsideUnidentified(err); err != nil {
 				return err

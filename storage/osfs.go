@@ -67,6 +67,9 @@ func (OSFS) Lock(name string) (io.Closer, error) {
 // Space implements FS.
 func (OSFS) Space(name string) (total, free int64, err error) { return volumeSpace(name) }
 
+// Disk implements diskFS.
+func (OSFS) Disk(name string) (device uint64, size, free int64, err error) { return diskOf(name) }
+
 // Mount implements mountFS.
 func (OSFS) Mount(name string) string { return mountOf(name) }
 
@@ -114,6 +117,11 @@ type volumeFS interface {
 // id has changed, the volume was mounted again, and unsynced data may be lost. Mount returns "" if the id is unknown.
 type mountFS interface {
 	Mount(name string) string
+}
+
+// diskFS is an FS that can identify the file system of a file: see Dir.Disk.
+type diskFS interface {
+	Disk(name string) (device uint64, size, free int64, err error)
 }
 
 // IsOutOfDescriptors returns whether err means too many open files. Such an error is not a fault of the disk.

@@ -38,6 +38,15 @@ func volumeSpace(name string) (total, free int64, err error) {
 	return int64(stat.Blocks) * stat.Bsize, int64(stat.Bavail) * stat.Bsize, nil
 }
 
+func diskOf(name string) (device uint64, size, free int64, err error) {
+	var file unix.Stat_t
+	var stat unix.Statfs_t
+	if err := errors.Join(unix.Stat(name, &file), unix.Statfs(name, &stat)); err != nil {
+		return 0, 0, 0, &os.PathError{Op: "statfs", Path: name, Err: err}
+	}
+	return file.Dev, int64(stat.Blocks-stat.Bfree+stat.Bavail) * stat.Bsize, int64(stat.Bavail) * stat.Bsize, nil
+}
+
 // volume syncs a mounted file system with syncfs. It keeps a directory of the file system open, because syncfs
 // reports only write errors that occurred after the directory was opened. syncfs reports each error once.
 type volume struct{ dir *os.File }

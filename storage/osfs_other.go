@@ -14,6 +14,10 @@ func syncData(f *os.File) error { return f.Sync() }
 
 func volumeSpace(string) (total, free int64, err error) { return math.MaxInt64, math.MaxInt64, nil }
 
+func diskOf(string) (device uint64, size, free int64, err error) {
+	return 0, 0, 0, errors.ErrUnsupported
+}
+
 func openVolume(string) (Volume, error) { return nil, errors.ErrUnsupported }
 
 func mountOf(string) string { return "" }

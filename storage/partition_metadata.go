@@ -16,9 +16,8 @@ import (
 // offline and returns an error. It does not create the log directory again, because the new directory could be on another disk. New
 // records on that disk would be missing after the right disk is mounted again.
 func (d *Dir) createPartitionDir(ref LogRef, path string) error {
-	if _, err := d.fsys.Stat(filepath.Join(d.path, metaFile)); isMissing(err) {
-		d.fail(fmt.Errorf("log directory %s has disappeared: %w", d.path, err))
-		return d.errOffline()
+	if err := d.checkMounted(); err != nil {
+		return err
 	}
 	if err := d.fsys.MkdirAll(path, dirPerm); err != nil {
 		return err
@@ -27,6 +26,15 @@ func (d *Dir) createPartitionDir(ref LogRef, path string) error {
 		return err
 	}
 	return d.fsys.SyncDir(d.path)
+}
+
+// checkMounted takes the directory offline if it has disappeared.
+func (d *Dir) checkMounted() error {
+	if _, err := d.fsys.Stat(filepath.Join(d.path, metaFile)); isMissing(err) {
+		d.fail(fmt.Errorf("log directory %s has disappeared: %w", d.path, err))
+		return d.errOffline()
+	}
+	return nil
 }
 
 const topicFile = "partition.metadata"

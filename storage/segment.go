@@ -71,7 +71,7 @@ func parseOffsetFile(name, suffix string) (wire.Offset, bool) {
 }
 
 // segment is one .log file with its indexes. It holds the batches of a range of offsets. Only the last segment
-// of a log grows; the others are sealed. The log's mutex guards all fields that change, except truncatedAt, swap, stamps,
+// of a log grows; the others are sealed. The log's mutex guards all fields that change, except truncatedAt, repairs, swap, stamps,
 // and the fields of type fileSlot.
 type segment struct {
 	base    wire.Offset
@@ -99,6 +99,7 @@ type segment struct {
 	// math.MaxInt64 if the segment was never truncated. A reader that began before the truncation may find invalid
 	// bytes after this position. They are not damage.
 	truncatedAt atomic.Int64
+	repairs     atomic.Uint64 // number of leader epochs that were corrected in the file
 
 	// swap is the temporary name of a compacted segment's .log file, or "" if the file has its final name. The
 	// mutex Log.naming guards this field.

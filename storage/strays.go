@@ -17,7 +17,10 @@ import (
 // PeekEnd returns the end offset of a log that is not open, and the leader epoch of its last batch. The epoch is
 // wire.NoEpoch if the log has no batch. PeekEnd reads only the end of the log, and verifies no checksum.
 func (d *Dir) PeekEnd(ref LogRef) (wire.EpochEnd, error) {
-	path := filepath.Join(d.path, ref.String())
+	return d.peekEnd(filepath.Join(d.path, ref.String()))
+}
+
+func (d *Dir) peekEnd(path string) (wire.EpochEnd, error) {
 	entries, err := d.fsys.ReadDir(path)
 	none := wire.EpochEnd{LeaderEpoch: wire.NoEpoch}
 	for _, entry := range slices.Backward(entries) {

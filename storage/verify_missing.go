@@ -64,7 +64,8 @@ func (v *verifier) findMissing(path string) (found []Damage) {
 		return found
 	}
 	maps.DeleteFunc(points, func(name partitionName, point wire.Offset) bool {
-		return point == 0 || dirs[name.String()] || wasRenamed(name.String(), renamed)
+		held := dirs[heldName(name, futureDirMark)] || dirs[heldName(name, movedDirMark)]
+		return point == 0 || dirs[name.String()] || held || wasRenamed(name.String(), renamed)
 	})
 	for name, point := range points {
 		found = append(found, Damage{File: filepath.Join(root, name.String()), Offset: wire.NoOffset, What: fmt.Sprintf(

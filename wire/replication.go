@@ -180,6 +180,17 @@ type LogDir struct {
 	TotalBytes  int64 // size of the volume; -1 if unknown
 	UsableBytes int64 // free space on the volume; -1 if unknown
 	Partitions  []LogDirPartition
+
+	// Only Kafka's protocol has the fields below.
+
+	Future   []FutureLog // copies of the replicas that are moving to this directory
+	Cordoned bool        // the directory gets no new replicas
+}
+
+// FutureLog is the copy of a replica that is moving between two log directories of a broker.
+type FutureLog struct {
+	LogDirPartition
+	OffsetLag int64 // estimated number of offsets that the copy lacks
 }
 
 // LogDirPartition is the space that one partition takes in a log directory.

@@ -21,7 +21,8 @@
 //	isr_proposals.go, throttle.go what all leaders of a broker share: proposals to the controller, and the rate for new replicas
 //	recorded.go                   records the calls of the rules, for a replay after a panic
 //	mutants*.go                   deliberate bugs, which only special builds have
-//	topic.go, topic_refill.go     supervises the replicas of one topic, and reports damaged logs
+//	topic.go, topic_*.go          supervises the replicas of one topic, and reports damaged logs
+//	dir_moves*.go                 moves replicas between the log directories of this broker
 //	host.go, host_*.go            starts, changes and stops replicas when the metadata changes
 //	inquiries.go                  while this broker has no lease, asks the others whether it still leads
 //	browsing.go                   reads records that the console shows

@@ -29,6 +29,7 @@ import (
 //	host_assignments.go  what a topic actor needs to know of one partition
 //	host_dirs.go         which log is in which directory
 //	host_strays.go       logs that this broker must not use
+//	host_moves.go        moves between log directories
 //	host_answers.go      holds back answers until partitions can be used
 //	host_reports.go      reports where logs end, when the controller needs to know
 //	host_short.go        replicas that lack records which they had confirmed
@@ -54,6 +55,12 @@ type Host struct {
 	fresh      []wire.TopicPartition                // new partitions that the next replies have to wait for
 	conditions conditions
 	throttles  throttles
+
+	switching map[*Partition]bool // replicas that are stopped for a move between log directories
+	cordons   []string            // items of cordoned.log.dirs at the last check
+	held      []heldLog           // logs of interrupted moves that cannot be used or deleted yet
+	// decided has the last steps of the moves that an earlier process has decided, until the topic actors get them.
+	decided map[wire.TopicPartition]func(*storage.Log) *storage.Dir
 }
 
 // HostConfig lists what a Host needs.
@@ -62,6 +69,7 @@ type HostConfig struct {
 	Partitions *Partitions
 	Controller Controller
 	Dirs       []*storage.Dir
+	Moves      *DirMoves
 	Metrics    *Metrics
 	MaxLag     time.Duration // how long a follower may lag behind and stay in sync
 	Recovered  *atomic.Bool  // set once all logs that existed at the start of the broker are open, or known to be unusable
@@ -87,12 +95,14 @@ func NewHost(cfg HostConfig) *Host {
 		topics:     make(map[wire.TopicID]*localTopic), removed: make(map[string]*localTopic), successors: make(map[wire.TopicID]*successor),
 		found: make(map[wire.TopicPartition]*storage.Dir), logsIn: make(map[*storage.Dir]int),
 		expected: make(map[wire.TopicPartition][]*barrier), conditions: make(conditions), throttles: newThrottles(),
+		switching: make(map[*Partition]bool), decided: make(map[wire.TopicPartition]func(*storage.Log) *storage.Dir),
 	}
 }
 
 // Start starts the actor for ISR proposals, and begins to watch the log directories.
 func (h *Host) Start(ctx actor.Context) {
 	h.self = ctx.Self()
+	h.Moves.host.Store(h.self)
 	var err error
 	h.proposals, err = h.Sys.SpawnVital(proposalsName, func() actor.Actor { return &isrProposals{sys: h.Sys, request: h.Controller.Request} })
 	if err != nil {
@@ -116,6 +126,11 @@ func (h *Host) Receive(ctx actor.Context) bool {
 	case *partitionReady:
 		h.onPartitionReady(msg.tp)
 		h.reportLogEndsSoon()
+		h.Moves.replicaArrived(msg.tp)
+	case *switchLog:
+		h.onSwitchLog(ctx, msg)
+	case *logMoved:
+		h.onLogMoved(ctx, msg)
 	case *replicaLost:
 		h.onReplicaLost(msg)
 	case *dirOffline:
@@ -160,6 +175,8 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 	}
 	if h.registered {
 		h.settleStrays(image)
+		h.settleHeld(image)
+		h.warnOfUnknownCordons(image, &delta)
 		h.follow(ctx, image, delta)
 	}
 	return delta
@@ -265,6 +282,7 @@ func (h *Host) reconcile(ctx actor.Context, image *metadata.Local, id wire.Topic
 			h.remove(ctx, id, local)
 		}
 		h.dropSuccessor(id)
+		h.Moves.topicDeleted(id)
 		return
 	}
 	if local == nil && h.beingRemoved(topic.Name) {
@@ -317,7 +335,7 @@ func (r *reconciliation) partition(n int32) {
 		r.host.settled = append(r.host.settled, known.TP)
 		r.replace(n, nil)
 		return
-	case known == nil:
+	case known == nil || !r.followDir(known, &state):
 		if r.local == nil {
 			r.local = r.host.add(r.ctx, r.topic.ID, r.topic.Name)
 		}
@@ -332,7 +350,9 @@ func (r *reconciliation) partition(n int32) {
 		r.host.settled = append(r.host.settled, known.TP)
 		return
 	}
-	r.changed.assignments = append(r.changed.assignments, r.host.assignmentOf(r.image, known, r.local.dirs[n], &state, &r.config))
+	a := r.host.assignmentOf(r.image, known, r.local.dirs[n], &state, &r.config)
+	a.resumed = r.host.resumedMove(known)
+	r.changed.assignments = append(r.changed.assignments, a)
 }
 
 // known returns a partition that this broker has already, or nil.

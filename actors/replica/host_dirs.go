@@ -39,10 +39,26 @@ func (h *Host) adoptLogs(image *metadata.Local) {
 			}
 		}
 	}
+	h.recoverMoves(image, copies)
 	for ref, dirs := range copies {
 		h.adoptCopy(image, ref, dirs)
 	}
 	h.settleStrays(image)
+}
+
+// warnOfUnknownCordons warns of items in cordoned.log.dirs that name none of the broker's directories.
+func (h *Host) warnOfUnknownCordons(image *metadata.Local, delta *metadata.Delta) {
+	if len(delta.Configs) == 0 && h.Recovered.Load() {
+		return
+	}
+	items := image.CordonedDirs()
+	for _, item := range items {
+		known := slices.ContainsFunc(h.Dirs, func(d *storage.Dir) bool { return NamesDir(item, d.Path()) })
+		if !known && !slices.Contains(h.cordons, item) {
+			h.Sys.Logger.Warn("cordoned.log.dirs names a directory that this broker does not use", "dir", item)
+		}
+	}
+	h.cordons = items
 }
 
 // warnOfMissingDirs warns of log directories that this broker has used before, but that are missing in its present
@@ -75,16 +91,14 @@ func (h *Host) dirOf(image *metadata.Local, tp wire.TopicPartition) *storage.Dir
 	delete(h.found, tp)
 	switch {
 	case dir != nil && dir != wanted:
-		h.inform(metadata.MoveReplica{
-			Topic: tp.Topic, Partition: tp.Partition, Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Directory: idOf(dir),
-		})
+		h.inform(moveReplica(h.Sys, tp, dir))
 	case dir != nil:
 	case wanted != nil:
 		dir = wanted
 		h.logsIn[dir]++
 	case placed:
 	default:
-		dir = h.emptiest()
+		dir = h.emptiest(image)
 		h.logsIn[dir]++
 	}
 	return dir
@@ -95,16 +109,18 @@ func (h *Host) dirOf(image *metadata.Local, tp wire.TopicPartition) *storage.Dir
 // discarded the records of this replica. Otherwise the replica waits for its old directory.
 func (h *Host) requestNewDirectory(image *metadata.Local, tp wire.TopicPartition) {
 	if image.Superseded(tp.Topic, tp.Partition, h.Sys.Self) {
-		h.inform(metadata.MoveReplica{
-			Topic: tp.Topic, Partition: tp.Partition, Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Directory: idOf(h.emptiest()), Empty: true,
-		})
+		command := moveReplica(h.Sys, tp, h.emptiest(image))
+		command.Empty = true
+		h.inform(command)
 	}
 }
 
 func idOf(d *storage.Dir) metadata.DirectoryID { return metadata.DirectoryID(d.Identity().DirectoryID) }
 
-func (h *Host) dirByID(id metadata.DirectoryID) *storage.Dir {
-	for _, d := range h.Dirs {
+func (h *Host) dirByID(id metadata.DirectoryID) *storage.Dir { return findDir(h.Dirs, id) }
+
+func findDir(dirs []*storage.Dir, id metadata.DirectoryID) *storage.Dir {
+	for _, d := range dirs {
 		if idOf(d) == id {
 			return d
 		}
@@ -112,12 +128,14 @@ func (h *Host) dirByID(id metadata.DirectoryID) *storage.Dir {
 	return nil
 }
 
-// emptiest returns the online log directory with the fewest logs.
-func (h *Host) emptiest() *storage.Dir {
+// emptiest returns the online log directory with the fewest logs. It returns a full or cordoned directory only if there is no other.
+func (h *Host) emptiest(image *metadata.Local) *storage.Dir {
 	var best *storage.Dir
+	var bestIsOpen bool
 	for _, d := range h.Dirs {
-		if d.Err() == nil && (best == nil || h.logsIn[d] < h.logsIn[best]) {
-			best = d
+		open := d.Writable() && !isCordoned(image, d)
+		if d.Err() == nil && (best == nil || open && !bestIsOpen || open == bestIsOpen && h.logsIn[d] < h.logsIn[best]) {
+			best, bestIsOpen = d, open
 		}
 	}
 	if best == nil {

@@ -86,11 +86,7 @@ func (h *Host) settleStrays(image *metadata.Local) {
 			h.logsIn[log.dir]++
 			return true
 		}
-		fate := image.FateOfStray(tp, log.end.LeaderEpoch)
-		if h.hosts(image, tp) || log.err != nil && !image.WasDeleted(tp.Topic) {
-			fate = metadata.StrayKept
-		}
-		switch fate {
+		switch h.fateOf(image, tp, log.end, log.err) {
 		case metadata.StrayWaits:
 			return false
 		case metadata.StrayKept:
@@ -104,6 +100,14 @@ func (h *Host) settleStrays(image *metadata.Local) {
 		}
 		return true
 	})
+}
+
+// fateOf returns the fate of a log that this broker does not use. The error says why the end of the log is unknown.
+func (h *Host) fateOf(image *metadata.Local, tp wire.TopicPartition, end wire.EpochEnd, err error) metadata.StrayFate {
+	if h.hosts(image, tp) || err != nil && !image.WasDeleted(tp.Topic) {
+		return metadata.StrayKept
+	}
+	return image.FateOfStray(tp, end.LeaderEpoch)
 }
 
 func (h *Host) setAside(d *storage.Dir, ref storage.LogRef, reason string) {

@@ -59,6 +59,7 @@ type slot struct {
 	offline      bool             // the directory or the log is unusable
 	closing      bool             // the replica actor has ended, but its log is still in use
 	gone         bool             // this broker no longer has a replica of the partition
+	switching    *switchLog       // the move between log directories for which the replica is stopped, or nil
 	next         *assignment      // assignment that gives the partition back to this broker; applied after the old log is deleted
 }
 
@@ -74,6 +75,7 @@ type assignment struct {
 	log        storage.LogConfig
 	condition  metadata.ReplicaCondition // condition of this broker's replica, according to the image
 	superseded bool                      // another replica leads, and this broker's replica is in neither the ISR nor the ELR
+	resumed    *switchLog                // a move between log directories that must end before the first replica actor starts, or nil
 }
 
 // leaderPID returns the leading replica actor if it is on another broker, or nil.
@@ -125,6 +127,10 @@ func (t *topicActor) Receive(ctx actor.Context) {
 		t.onTerminated(ctx, msg.Who)
 	case *logClosed:
 		t.onLogClosed(ctx, msg)
+	case *switchLog:
+		t.onSwitchLog(ctx, msg)
+	case *logSwitched:
+		t.onLogSwitched(ctx, msg)
 	case *respawnTick:
 		t.onRespawnTick(ctx, msg)
 	case *dirOffline:
@@ -150,11 +156,16 @@ func (t *topicActor) onAssignment(ctx actor.Context, a assignment) {
 		if t.slots == nil {
 			t.slots = make(map[int32]*slot)
 		}
-		s = &slot{assignment: a, leadEpoch: wire.NoEpoch, earlierEpoch: wire.NoEpoch, roleEpoch: wire.NoEpoch}
+		s = &slot{assignment: a, leadEpoch: wire.NoEpoch, earlierEpoch: wire.NoEpoch, roleEpoch: wire.NoEpoch, switching: a.resumed}
 		t.slots[number] = s
-		t.spawnReplica(ctx, s)
+		if s.switching != nil {
+			t.runSwitch(ctx, s, nil)
+		} else {
+			t.spawnReplica(ctx, s)
+		}
 		return
 	}
+	a.dir = s.assignment.dir // the topic actor learns of a move before the Host
 	s.assignment = a
 	if !a.leads && !t.partitions.servesAsFollower(a.partition.TP.Topic, number) {
 		a.partition.wakeAll() // wakes the waiting consumers, because a follower that is not in sync does not serve them
@@ -256,56 +267,6 @@ func (t *topicActor) onEpochAsked(ctx actor.Context, msg *epochAsked) {
 	t.sys.SendAfter(epochPause, ctx.Self(), &respawnTick{partition: msg.partition, run: s.run})
 }
 
-// openLog opens the log on the directory's pool of goroutines. It also recovers the producers' state there, so that the replica actor
-// never reads a whole log. Then it calls opened. If the replica actor has ended meanwhile, openLog closes the log again, and calls
-// closed instead. The topic actor spawns the next replica actor only after that, so no log is open twice.
-func openLog(a assignment, run uint64, now int64, hooks logHooks, logger *slog.Logger, opened func(*logOpened), closed func(*logClosed)) {
-	cfg := a.log
-	cfg.Synced, cfg.Producers, cfg.Truncated, cfg.Damaged = hooks.synced, hooks.producers, hooks.truncated, hooks.damaged
-	a.dir.OpenLogAsync(a.ref(), cfg, func(log *storage.Log, err error) {
-		var producers *replica.Producers
-		if err == nil {
-			log, producers, err = recoverOrRefill(a, log, cfg, now, logger)
-		}
-		if a.partition.adopt(run, log) {
-			opened(&logOpened{log: log, producers: producers, err: err})
-			return
-		}
-		removed := log != nil && closeOrDelete(a, log, logger)
-		closed(&logClosed{partition: a.partition.TP.Partition, run: run, removed: removed})
-	})
-}
-
-// recoverOrRefill recovers the producers' state of a log that was just opened. If the log is damaged, and other replicas
-// may have the records, recoverOrRefill opens the log once more. Package storage has recorded the damage by then. So the second
-// OpenLog sets the damaged end of the log aside, and marks the log as incomplete. If recoverOrRefill returns an error, the log is closed.
-func recoverOrRefill(a assignment, log *storage.Log, cfg storage.LogConfig, now int64, logger *slog.Logger) (*storage.Log, *replica.Producers, error) {
-	producers, err := recoverProducers(log, now)
-	if cfg.Salvage && errors.As(err, new(*storage.CorruptionError)) {
-		closeLog(log, logger)
-		cfg.Refill = true
-		if log, err = a.dir.OpenLog(a.ref(), cfg); err != nil {
-			return nil, nil, err
-		}
-		producers, err = recoverProducers(log, now)
-	}
-	if err != nil {
-		closeLog(log, logger)
-		return nil, nil, err
-	}
-	return log, producers, nil
-}
-
-func (a assignment) ref() storage.LogRef {
-	return storage.LogRef{Topic: a.partition.Topic, Partition: a.partition.TP.Partition, ID: a.partition.TP.Topic}
-}
-
-func closeLog(log *storage.Log, logger *slog.Logger) {
-	if err := log.Close(); err != nil {
-		logger.Warn("log was not closed cleanly", "err", err)
-	}
-}
-
 func (t *topicActor) onReplicaReady(ctx actor.Context, msg *replicaReady) {
 	s := t.slots[msg.partition]
 	if s == nil || s.run != msg.run || s.pid == nil || s.offline || t.stopping {
@@ -358,6 +319,10 @@ func (t *topicActor) onTerminated(ctx actor.Context, who *actor.PID) {
 			p.admission.refuse(wire.NotLeaderOrFollower, wire.NoHint)
 		}
 		log, opening := p.disown()
+		if s.switching != nil {
+			t.runSwitch(ctx, s, log)
+			return
+		}
 		if !t.stopping && !s.offline {
 			t.metrics.replicaStopped()
 			t.logger.Warn("replica stopped", "partition", number)

@@ -27,7 +27,7 @@ func ValidateBrokerConfig(key, value string) error {
 
 // LenientKeys returns the keys with an effect for which ValidateBrokerConfig accepts any value, because released versions
 // start with any value. An invalid value counts as the default. A broker reports such a value when it starts.
-func LenientKeys() []string { return []string{keyAutoRebalance, keyFollowerRate} }
+func LenientKeys() []string { return []string{keyAutoRebalance, keyFollowerRate, keyDirMoveRate} }
 
 // LookupBrokerKey returns the broker key of that name.
 func LookupBrokerKey(name string) (*ConfigKey, bool) { return findKey(brokerKeys, name) }
@@ -304,7 +304,9 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Name: "producer.id.expiration.ms", Type: wire.TypeInt, Default: "86400000", Update: PerBroker,
 		Doc: "How long a partition keeps the state of an idempotent producer after its last batch, in milliseconds.",
 	},
-}, slices.Concat(brokerBalanceKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys, brokerListenerKeys, limitKeys, formerKeys)...))))
+}, slices.Concat(
+	brokerBalanceKeys, brokerDirKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys, brokerListenerKeys, limitKeys, formerKeys,
+)...))))
 
 // validateRetention refuses 0 as a default for all topics, since every record would be deleted within seconds. A single topic can
 // have retention.ms=0, which is Kafka's way to empty a topic.

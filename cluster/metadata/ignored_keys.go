@@ -23,7 +23,7 @@ var ignoredKeys = []IgnoredKeys{
 			log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size log.cleaner.threads log.dir.failure.timeout.ms
 			log.initial.task.delay.ms max.request.partition.size.limit num.io.threads num.network.threads
 			num.recovery.threads.per.data.dir num.replica.alter.log.dirs.threads producer.id.expiration.check.interval.ms
-			producer.purgatory.purge.interval.requests queued.max.requests replica.alter.log.dirs.io.max.bytes.per.second
+			producer.purgatory.purge.interval.requests queued.max.requests
 			request.timeout.ms server.max.startup.time.ms share.fetch.purgatory.purge.interval.requests
 			socket.connection.setup.timeout.* socket.listen.backlog.size socket.receive.buffer.bytes socket.send.buffer.bytes`,
 	},
@@ -181,9 +181,6 @@ var ignoredKeys = []IgnoredKeys{
 	{
 		Reason: "Troupe does not place standby tasks by tags", Remedy: "remove it, and use group.protocol=classic in applications that need this",
 		Brokers: `group.streams.rack.aware.assignment.tags`, Groups: `streams.rack.aware.assignment.tags`,
-	},
-	{
-		Reason: "Troupe places new partitions in all log directories", Remedy: "remove it", Brokers: `cordoned.log.dirs`,
 	},
 	{
 		Reason: "Troupe has no delegation tokens", Remedy: "remove it, and let the clients log in with SCRAM or OAUTHBEARER",

@@ -6,8 +6,11 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// MoveReplica reports that an operator has moved the log of a replica to another directory while the broker was down. The
-// reply is an error or nil.
+// MoveReplica reports that the log of a replica is in another directory. The broker has moved the log, or an operator has
+// moved it while the broker was down. The reply is an error or nil.
+//
+// A broker restarts the replica for a move. So a leader gets a new leader epoch. It stays the leader and stays in the ISR,
+// because the moved log has all its records.
 //
 // If the field Empty is true, the broker has no log of the replica, and wants to create an empty log in Directory. Then
 // the command has no effect unless Superseded returns true for the replica.
@@ -40,14 +43,19 @@ func (c MoveReplica) Decide(img *Image, env Env) Decision {
 		return Decision{}
 	}
 	records := []Record{&ReplicaMoved{Topic: t.number, Partition: p.number, Broker: c.Broker, Directory: byte(dir)}}
-	if p.leader != noLeader {
+	if p.leader != noLeader && int(p.leader) != replica {
 		return Decision{Records: records}
 	}
-	// The partition may have no leader because this replica was in a directory that does not work. Now the replica may be able to
-	// lead. The election needs the state after ReplicaMoved, which also raises the partition epoch.
+	// The next record needs the state after ReplicaMoved, which also raises the partition epoch.
 	p.partitionEpoch++
 	p.dirs = slices.Clone(p.dirs)
 	p.dirs[replica] = directory(dir)
+	if p.leader != noLeader {
+		p.leaderEpoch++
+		p.unclean = false
+		return Decision{Records: append(records, &PartitionsChanged{Changes: []PartitionChange{p.change()}})}
+	}
+	// The partition may have no leader because this replica was in a directory that does not work. Now the replica may be able to lead.
 	r := img.rulesOf(t, env, img.availability)
 	return Decision{Records: append(records, &PartitionsChanged{Changes: []PartitionChange{r.next(&p)}})}
 }

@@ -17,11 +17,15 @@ type Copy struct {
 func ChooseCopy(copies []Copy) int {
 	chosen := max(slices.IndexFunc(copies, func(c Copy) bool { return c.AtHome }), 0)
 	for i, c := range copies {
-		best := copies[chosen].End
-		diverged := c.End.LeaderEpoch != wire.NoEpoch && c.End.LeaderEpoch < best.LeaderEpoch
-		if c.End.EndOffset > best.EndOffset && !diverged {
+		if c.continues(copies[chosen]) {
 			chosen = i
 		}
 	}
 	return chosen
+}
+
+// continues returns whether the copy has continued further than another one.
+func (c Copy) continues(other Copy) bool {
+	diverged := c.End.LeaderEpoch != wire.NoEpoch && c.End.LeaderEpoch < other.End.LeaderEpoch
+	return c.End.EndOffset > other.End.EndOffset && !diverged
 }
