@@ -264,6 +264,7 @@ func startBroker(t *testing.T) *testBroker {
 	}
 	host := replica.NewHost(replica.HostConfig{
 		Sys: c.sys, Partitions: c.parts, Controller: c, Dirs: []*storage.Dir{c.dir}, Recovered: new(atomic.Bool),
+		Moves:       replica.NewDirMoves(c.parts, c, []*storage.Dir{c.dir}),
 		Coordinated: map[string]func(*replica.Partition){wire.OffsetsTopic: c.shards.Watch},
 	})
 	if c.host, err = c.sys.Spawn("host", func() actor.Actor { return &hostActor{sys: c.sys, host: host} }); err != nil {

@@ -144,6 +144,9 @@ func permissionRequests(topic string, id [16]byte, doomed, group string) []kmsg.
 		// Type 8, a logger, is missing: Kafka refuses AlterConfigs for loggers even if the client has all permissions.
 		alterConfigs(2, topic), alterConfigs(32, none), alterConfigs(4, "1"), alterConfigs(16, none),
 		incrementalAlterConfigs(2, topic), incrementalAlterConfigs(32, none), incrementalAlterConfigs(4, "1"), incrementalAlterConfigs(8, "1"), incrementalAlterConfigs(16, none),
+		&kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{
+			Dir: "/" + none, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: partitions}},
+		}}},
 		&kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}},
 		&kmsg.CreatePartitionsRequest{TimeoutMillis: 1000, ValidateOnly: true, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 9}}},
 		&kmsg.DeleteGroupsRequest{Groups: []string{none}},

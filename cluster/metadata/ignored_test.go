@@ -57,8 +57,8 @@ func TestClientsCannotSetRefusedValues(t *testing.T) {
 		key, value string
 		want       wire.ErrorCode
 	}{
-		{brokerOne, "cordoned.log.dirs", "/a", wire.InvalidConfig},
-		{brokerOne, "cordoned.log.dirs", "", wire.None},
+		{brokerOne, "ssl.provider", "Conscrypt", wire.InvalidConfig},
+		{brokerOne, "ssl.provider", "", wire.None},
 		{allBrokers, "principal.builder.class", "com.example.Builder", wire.InvalidConfig},
 		{allBrokers, "principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", wire.None},
 		{allBrokers, "num.io.threads", "16", wire.None},
@@ -79,8 +79,8 @@ func TestClientsCannotSetRefusedValues(t *testing.T) {
 
 func TestRefusedValueFromEarlierVersionIsReplayedAndCanBeRemoved(t *testing.T) {
 	c := newCluster(t, 1)
-	c.write([]Record{&ConfigChanged{Resource: allBrokers, Set: []Setting{{"cordoned.log.dirs", "/a"}}}})
-	for _, change := range []wire.ConfigChange{set("log.retention.ms", "5000"), unset("cordoned.log.dirs")} {
+	c.write([]Record{&ConfigChanged{Resource: allBrokers, Set: []Setting{{"ssl.provider", "Conscrypt"}}}})
+	for _, change := range []wire.ConfigChange{set("log.retention.ms", "5000"), unset("ssl.provider")} {
 		if err := c.alter(allBrokers, false, change); err != nil {
 			t.Errorf("change of %s returned %v, want no error", change.Name, err)
 		}

@@ -132,7 +132,7 @@ func TestFilesOfUsersAreReadOrRefused(t *testing.T) {
 func TestRunningBrokerIsCheckedByItsDescription(t *testing.T) {
 	entries := []wire.ConfigEntry{
 		{Name: "cluster.listener", Value: new("host:7946"), Source: wire.SourceStaticBroker},
-		{Name: "cordoned.log.dirs", Value: new("/a"), Source: wire.SourceDynamicBroker},
+		{Name: "ssl.provider", Value: new("Conscrypt"), Source: wire.SourceDynamicBroker},
 		{Name: "create.topic.policy.class.name", Value: new("com.example.P"), Source: wire.SourceStaticBroker},
 		{Name: "min.insync.replicas", Value: new("1"), Source: wire.SourceDefault},
 		{Name: "num.partitions", Value: new("1"), Source: wire.SourceDefault},
@@ -141,7 +141,7 @@ func TestRunningBrokerIsCheckedByItsDescription(t *testing.T) {
 	config := Config{Static: map[string]string{"min.insync.replicas": "2", "unclean.leader.election.enable": "true", "num.partitions": "3"}}
 	got := strings.Split(objectionsOf(slices.Concat(ObjectToRunning(entries), config.ObjectToClusterValues(entries))), "\n")
 	want := []string{
-		"warning cordoned.log.dirs: Troupe places new partitions in all log directories; troupe cluster config remove cordoned.log.dirs",
+		"warning ssl.provider: Troupe has only Go's implementation of TLS; troupe cluster config remove ssl.provider",
 		"refused create.topic.policy.class.name: ",
 		"warning min.insync.replicas: the configuration of the broker has 2, but the cluster has 1",
 	}

@@ -27,6 +27,8 @@ type Backend interface {
 	ConfiguredGroups() []string // names of the groups with settings of their own, sorted
 	// UnregisterBroker permanently removes a broker without replicas from the cluster.
 	UnregisterBroker(ctx context.Context, id wire.BrokerID) error
+	// MoveToLogDir begins to move this broker's replica of a partition to the log directory with an absolute path.
+	MoveToLogDir(tp wire.TopicPartition, path string) error
 
 	// FindCoordinator returns the broker that coordinates the group.
 	FindCoordinator(ctx context.Context, g wire.GroupID) (wire.BrokerID, error)

@@ -26,7 +26,8 @@ func (c *conn) describeLogDirs(q *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	for _, dir := range c.server.backend.LogDirs() {
 		d := kmsg.NewDescribeLogDirsResponseDir()
 		d.Dir, d.ErrorCode, d.TotalBytes, d.UsableBytes = dir.Path, c.code(dir.Err), dir.TotalBytes, dir.UsableBytes
-		d.Topics = describedLogs(dir.Partitions, func(p *wire.LogDirPartition) bool {
+		d.IsCordoned = dir.Cordoned
+		d.Topics = describedLogs(&dir, func(p *wire.LogDirPartition) bool {
 			return q.Topics == nil || slices.Contains(asked[p.Topic], p.Partition)
 		})
 		a.Dirs = append(a.Dirs, d)
@@ -34,15 +35,14 @@ func (c *conn) describeLogDirs(q *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	return a
 }
 
-// describedLogs returns the partitions for which wanted returns true, grouped by topic. It keeps the order of the partitions,
-// and the order in which the topics first appear.
-func describedLogs(partitions []wire.LogDirPartition, wanted func(*wire.LogDirPartition) bool) []kmsg.DescribeLogDirsResponseDirTopic {
+// describedLogs returns the current and the future replicas for which wanted returns true, grouped by topic. It keeps the order
+// of the partitions, and the order in which the topics first appear.
+func describedLogs(dir *wire.LogDir, wanted func(*wire.LogDirPartition) bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	positions := map[string]int{}
-	for i := range partitions {
-		p := &partitions[i]
+	add := func(p *wire.LogDirPartition, future bool, lag int64) {
 		if !wanted(p) {
-			continue
+			return
 		}
 		at, ok := positions[p.Topic]
 		if !ok {
@@ -53,8 +53,14 @@ func describedLogs(partitions []wire.LogDirPartition, wanted func(*wire.LogDirPa
 			topics = append(topics, topic)
 		}
 		described := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		described.Partition, described.Size = p.Partition, p.Bytes
+		described.Partition, described.Size, described.IsFuture, described.OffsetLag = p.Partition, p.Bytes, future, lag
 		topics[at].Partitions = append(topics[at].Partitions, described)
+	}
+	for i := range dir.Partitions {
+		add(&dir.Partitions[i], false, 0)
+	}
+	for i := range dir.Future {
+		add(&dir.Future[i].LogDirPartition, true, dir.Future[i].OffsetLag)
 	}
 	return topics
 }

@@ -122,6 +122,8 @@ func (f *fakeFile) Release() { f.release() }
 
 // fakeBackend is a broker in memory.
 type fakeBackend struct {
+	logDirs []wire.LogDir // replaces the usual result of LogDirs; never changes after the start
+
 	mu           sync.Mutex
 	view         *fakeView
 	logs         map[wire.TopicPartition]*fakeLog
@@ -438,6 +440,9 @@ func (b *fakeBackend) Producers(context.Context, wire.TopicID, int32) ([]wire.Pr
 }
 
 func (b *fakeBackend) LogDirs() []wire.LogDir {
+	if b.logDirs != nil {
+		return b.logDirs
+	}
 	return []wire.LogDir{
 		{Path: "/data/a", TotalBytes: 100, UsableBytes: 50, Partitions: []wire.LogDirPartition{
 			{Topic: "one", Partition: 0, Bytes: 10}, {Topic: "two", Partition: 0, Bytes: 20}, {Topic: "one", Partition: 1, Bytes: 30},

@@ -168,6 +168,10 @@ var apiTable = []api{
 		shape: &alterConfigsShape, serve: kmsgAPI((*conn).alterConfigs),
 	},
 	{
+		name: "AlterReplicaLogDirs", key: 34, min: 1, max: 2, action: rights.MoveToLogDir,
+		shape: &alterReplicaLogDirsShape, serve: kmsgAPI((*conn).alterReplicaLogDirs),
+	},
+	{
 		name: "DescribeLogDirs", key: 35, min: 1, max: 5, action: rights.DescribeLogDirs,
 		shape: &describeLogDirsShape, listsAll: true, serve: kmsgAPI((*conn).describeLogDirs),
 	},

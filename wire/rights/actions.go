@@ -145,6 +145,7 @@ var (
 	KillActor         = &Action{Name: "KillActor", Cluster: alter, Logged: always}
 	ListReassignments = &Action{Name: "ListPartitionReassignments", Cluster: describe}
 	Reassign          = &Action{Name: "AlterPartitionReassignments", Cluster: alter, Logged: always}
+	MoveToLogDir      = &Action{Name: "AlterReplicaLogDirs", Cluster: alter, Logged: always}
 	ElectLeaders      = &Action{Name: "ElectLeaders", Cluster: alter, Logged: always}
 	UpdateFeatures    = &Action{Name: "UpdateFeatures", Cluster: alter, Logged: always}
 	RemoveBroker      = &Action{Name: "UnregisterBroker", Cluster: alter, Logged: always}
