@@ -219,18 +219,26 @@ func (m *DirMoves) conclude(future, moved storage.HeldLog) *storage.Dir {
 	return moved.Dir // the log does not open there, so the replica is reported as failed
 }
 
-// report makes the metadata name the directory of a replica. It returns false if the controller refuses, or the broker stops.
+// report makes the metadata name the directory of a replica. It returns false if the controller refuses, if this broker no
+// longer has the replica, or if the broker stops.
 func (m *DirMoves) report(tp wire.TopicPartition, dir *storage.Dir) bool {
 	sys := m.partitions.Sys
-	if m.homeOf(tp) == dir {
-		return true
+	answers := make(chan error, 1)
+	ask := func() { m.controller.RequestError(moveReplica(sys, tp, dir), func(err error) { answers <- err }) }
+	if m.homeOf(tp) != dir {
+		ask()
 	}
-	answered, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	m.controller.Report(moveReplica(sys, tp, dir), cancel)
-	// The answer may wait until the partition is ready, so the image counts too.
-	for waits := true; waits && m.homeOf(tp) != dir; {
-		waits = sys.Pause(answered, movePoll)
+	// The answer may wait until the partition is ready. So the image decides.
+	for m.homeOf(tp) != dir && m.partitions.Find(tp.Topic, tp.Partition) != nil && sys.Pause(context.Background(), movePoll) {
+		select {
+		case err := <-answers:
+			if err == nil || !wire.Code(err).Retriable() {
+				return m.homeOf(tp) == dir
+			}
+			sys.Pause(context.Background(), epochPause)
+			ask()
+		default:
+		}
 	}
 	return m.homeOf(tp) == dir
 }

@@ -128,8 +128,6 @@ func permissionRequest(key int16, topic wire.Topic) kmsg.Request {
 		q.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic.Name}}
 	case *kmsg.DescribeConfigsRequest:
 		q.Resources = append(q.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "billing"})
-	case *kmsg.AlterReplicaLogDirsRequest:
-		q.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic.Name, Partitions: []int32{0}}}}}
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return streamsJoin()
 	case *kmsg.StreamsGroupDescribeRequest:

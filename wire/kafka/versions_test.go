@@ -45,6 +45,8 @@ func requestFor(key int16, topic wire.Topic) kmsg.Request {
 	}
 	q := kmsg.RequestForKey(key)
 	switch q := q.(type) {
+	case *kmsg.AlterReplicaLogDirsRequest:
+		q.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: name, Partitions: []int32{0}}}}}
 	case *kmsg.ListOffsetsRequest:
 		q.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
 			{Partition: 0, Timestamp: -1}, {Partition: 1, Timestamp: -2}, {Partition: 9, Timestamp: -1},
