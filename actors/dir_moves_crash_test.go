@@ -352,6 +352,27 @@ func TestCrashAtAnyStepOfMoveBetweenDirectoriesLeavesOneWholeLog(t *testing.T) {
 	})
 }
 
+// The broker has only one of the two directories, so it may keep a log that it cannot use.
+func TestLogOfInterruptedMoveIsDeletedWithItsTopic(t *testing.T) {
+	slow.Test(t)
+	synctest.Test(t, func(t *testing.T) {
+		killed, _ := crashedMoves(t, beforeMove(t))
+		for _, tree := range firstOfEachPhase(killed) {
+			disk := tree.disk(t)
+			c := startOn(t, disk, 3, "/a")
+			c.DeleteTopics(t.Context(), []wire.TopicRef{{Name: "orders"}})
+			letRun()
+			if logs := readTree(t, disk, "/a").logs(); len(logs) > 0 {
+				t.Errorf("logs in the source after a crash with %v, and the deletion = %v, want none", tree.logs(), logs)
+			}
+			c.end()
+			c = startOn(t, disk, 4, "/a", "/b")
+			c.expectLogs()
+			c.end()
+		}
+	})
+}
+
 // checkGoneBack starts a broker of which one directory is an older copy. The broker must use a whole log if one is left, and
 // must notice the loss otherwise.
 func checkGoneBack(t *testing.T, tree fileTree, wholeBytes int, what string) {

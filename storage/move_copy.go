@@ -115,7 +115,8 @@ func (l *Log) sourceFiles() (files []sourceFile, err error) {
 	for _, entry := range entries {
 		name := entry.Name()
 		digits, _, _ := strings.Cut(name, ".")
-		f := sourceFile{name: name, volatile: len(digits) != offsetDigits}
+		_, hasOffset := parseOffsetFile(digits, "")
+		f := sourceFile{name: name, volatile: !hasOffset}
 		if entry.IsDir() || name == topicFile || hasAnySuffix(name, logSuffix, tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix) {
 			continue
 		}

@@ -53,12 +53,12 @@ func (r *moveRun) run(fsys storage.FS) error {
 	if err != nil {
 		return err
 	}
-	defer s.dir.Close() //nolint:errcheck // fails after a crash
+	defer s.dir.Close()
 	to, err := storage.OpenDir(fsys, "more", dirConfig("boot-1"), nopLogger())
 	if err != nil {
 		return err
 	}
-	defer to.Close() //nolint:errcheck // fails after a crash
+	defer to.Close()
 	put := func(n int, epoch wire.LeaderEpoch) func() error { return func() error { return s.put(n, epoch) } }
 	var m *storage.Move
 	round := func() error { return m.Copy(s.log, unthrottled) }
@@ -103,7 +103,7 @@ func (r *moveRun) problem(fsys storage.FS, boot string) error {
 		if err != nil {
 			return err
 		}
-		defer d.Close() //nolint:errcheck // nothing reads the disk afterwards
+		defer d.Close()
 		refs, err1 := d.Logs()
 		held, err2 := d.HeldLogs()
 		if err := errors.Join(err1, err2); err != nil {
@@ -335,7 +335,7 @@ func TestLogsWithLongestNamesMoveAndAreSetAside(t *testing.T) {
 		if dirs[i], err = storage.OpenDir(storage.OSFS{}, t.TempDir(), dirConfig("boot-1"), nopLogger()); err != nil {
 			t.Fatal(err)
 		}
-		defer dirs[i].Close() //nolint:errcheck // a temporary directory
+		defer dirs[i].Close()
 	}
 	for i := range byte(2) { // the names differ only in their last letter
 		ref := storage.LogRef{Topic: string(append(bytes.Repeat([]byte{'t'}, 248), 'a'+i)), Partition: 99999, ID: wire.TopicID{1 + i}}

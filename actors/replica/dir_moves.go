@@ -154,10 +154,15 @@ func (m *DirMoves) dirOf(part *Partition) *storage.Dir {
 	return m.homeOf(part.TP)
 }
 
-// homeOf returns the directory that the metadata image names for a replica, or nil.
+// homeOf returns the directory that the metadata image names for a replica, or nil. An image from before the registration of this
+// process may be outdated, so it names none.
 func (m *DirMoves) homeOf(tp wire.TopicPartition) *storage.Dir {
 	sys := m.partitions.Sys
-	id, _ := sys.Image.Load().Directory(tp.Topic, tp.Partition, sys.Self)
+	image := sys.Image.Load()
+	if self, _ := image.Registration(sys.Self); self.Incarnation != sys.Incarnation {
+		return nil
+	}
+	id, _ := image.Directory(tp.Topic, tp.Partition, sys.Self)
 	return findDir(m.dirs, id)
 }
 
