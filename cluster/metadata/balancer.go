@@ -233,9 +233,6 @@ func (b *Balancer) Round(img *Image, now time.Time) *Round {
 		one := img.broker(m.Broker)
 		move := wire.LogMove{TopicPartition: m.TopicPartition, To: string(one.Directories[m.To-1].ID), Rate: m.BytesPerSecond}
 		r.Orders = append(r.Orders, Order{Broker: one.ID, Incarnation: one.Incarnation, Move: move})
-		if report := b.reportOf(one); report != nil { // the move counts as running until the next report shows whether it is
-			report.Moves = append(slices.Clip(report.Moves), move)
-		}
 	}
 	return r
 }

@@ -17,11 +17,7 @@ func (r *Round) Status() wire.Balance {
 		s.Next = append(s.Next, in.diskMove(&m, wire.GoalRoom))
 	}
 	s.Next, s.NextLeftOut = shortened(s.Next, s.NextLeftOut)
-	unreported := slices.ContainsFunc(in.Brokers, func(b balance.Broker) bool { return !b.Gone && b.ReportedAt.IsZero() })
-	stuck := slices.ContainsFunc(plan.Blockers, func(b balance.Blocker) bool {
-		return b.Kind.Alarming() || b.Kind == balance.BlockedByLeader || b.Kind == balance.BlockedByRest
-	})
-	s.Even = !unreported && !stuck && len(s.Running)+len(s.Next) == 0
+	s.Even = plan.Even && len(s.Running) == 0
 	return s
 }
 
@@ -60,13 +56,17 @@ func (in *input) status(shares []balance.Share, next []balance.Move, blockers []
 	next, s.NextLeftOut = shortened(next, 0)
 	for i := range next {
 		m := &next[i]
-		s.Next = append(s.Next, wire.BalanceMove{
+		described := wire.BalanceMove{
 			Topic: m.Name, Partition: m.Partition, Goal: wire.BalanceGoal(m.Goal.String()), Why: m.Reason,
 			From: []wire.BrokerID{m.From}, To: []wire.BrokerID{m.To}, Bytes: m.Bytes, Left: m.Bytes, Rate: m.BytesPerSecond,
-		})
+		}
+		if m.From == m.To {
+			described.ToDir = in.pathOf(m.To, m.Directory)
+		}
+		s.Next = append(s.Next, described)
 	}
 	for _, b := range blockers {
-		s.Blockers = append(s.Blockers, wire.BalanceBlocker{Why: b.Text, Kind: string(b.Kind), Alarming: b.Kind.Alarming()})
+		s.Blockers = append(s.Blockers, wire.BalanceBlocker{Why: b.Text, Kind: string(b.Kind), Alarming: b.Kind.Alarming(), Wait: b.Wait})
 	}
 	s.Pinned, s.PinnedLeftOut = shortened(img.sortedNames(slices.Collect(img.balancing.pinned.all())), 0)
 	return s
@@ -110,6 +110,9 @@ func (in *input) running() (list []wire.BalanceMove) {
 	for own := range img.balancing.moves.all() {
 		m := describe(own.PartitionRef, []wire.BrokerID{own.From}, []wire.BrokerID{own.To})
 		m.Goal, m.Why, m.Rate = wire.BalanceGoal(own.Goal.String()), own.Reason, img.rateOf(&own)
+		if p := in.partition(img.topicPartition(own.PartitionRef)); own.From == own.To {
+			m.ToDir = in.pathOf(own.To, p.Directories[slices.Index(p.Replicas, own.To)])
+		}
 		list = append(list, m)
 	}
 	for _, p := range img.reassigned() {
@@ -137,16 +140,22 @@ func (in *input) diskMove(m *balance.DiskMove, goal wire.BalanceGoal) wire.Balan
 	described := wire.BalanceMove{
 		Topic: m.Name, Partition: m.Partition, Goal: goal, Why: m.Reason, From: at, To: at, Bytes: bytes, Left: bytes, Rate: m.BytesPerSecond,
 	}
-	report, to := in.reports[m.Broker], string(in.img.broker(m.Broker).Directories[m.To-1].ID)
-	for _, dir := range report.Dirs {
-		if dir.ID == to {
-			described.ToDir = dir.Path
-		}
-	}
-	for _, running := range report.Moves {
+	described.ToDir = in.pathOf(m.Broker, m.To)
+	for _, running := range in.reports[m.Broker].Moves {
 		if running.TopicPartition == m.TopicPartition {
 			described.Left = max(bytes-running.Copied, 0)
+			break
 		}
 	}
 	return described
+}
+
+// pathOf returns the path of a directory according to its broker's report, or "".
+func (in *input) pathOf(id wire.BrokerID, dir directory) string {
+	for _, reported := range in.reports[id].Dirs {
+		if in.img.broker(id).numberOf(reported.ID) == dir {
+			return reported.Path
+		}
+	}
+	return ""
 }

@@ -116,6 +116,11 @@ func (r *MovesChanged) apply(d *draft) error {
 			return mismatch("partition %d of topic %d has no new replica on broker %d", m.Partition, m.Topic, m.To)
 		}
 		*table = table.with(*m, atMove(m.PartitionRef))
+		if m.From == m.To { // the old log may have failed, or been damaged, before its whole directory failed
+			if b := *d.broker(m.To); b.dropReplicas(func(ref PartitionRef) bool { return ref == m.PartitionRef }) {
+				d.setBroker(&b)
+			}
+		}
 	}
 	d.balancing.changedAt = d.index
 	return nil
