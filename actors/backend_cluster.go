@@ -41,7 +41,7 @@ func (b *Broker) DescribeCluster(ctx context.Context) wire.ClusterDescription {
 func (b *Broker) Cluster() wire.ClusterDescription {
 	image := b.sys.Image.Load()
 	described := wire.ClusterDescription{
-		ClusterID: image.ClusterID(), Quorum: wire.Quorum{Leader: image.Controller()},
+		ClusterID: image.ClusterID(), Quorum: wire.Quorum{Leader: image.Controller()}, Blockers: b.balancing.Blockers(),
 	}
 	if q := b.quorum.Load(); q != nil {
 		described.Quorum = *q
@@ -160,11 +160,15 @@ func (b *Broker) FinishUpgrade(ctx context.Context, req wire.FinishUpgrade) (wir
 	return controller.AskFor[wire.UpgradeProgress](ctx, b.client, metadata.FinishUpgrade{DryRun: req.DryRun})
 }
 
-// RemoveBroker carries out the next step of removing a broker. The caller repeats the request until the reply says that
-// the removal is complete.
+// RemoveBroker begins, continues or cancels the removal of a broker. Unless the reply says that the controller continues by
+// itself, the caller repeats the request until the removal is complete.
 func (b *Broker) RemoveBroker(ctx context.Context, req wire.RemoveBroker) (wire.RemovedBroker, error) {
-	removed, err := controller.AskFor[metadata.RemovedBroker](ctx, b.client, metadata.RemoveBroker{Broker: req.Broker, Cancel: req.Cancel})
-	return wire.RemovedBroker{Left: removed.Left, Moving: removed.Moving, Done: removed.Done}, cmp.Or(err, removed.Err)
+	if err := b.sys.Image.Load().ValidateDrainRate(req.Rate); err != nil {
+		return wire.RemovedBroker{}, err
+	}
+	command := metadata.RemoveBroker{Broker: req.Broker, Cancel: req.Cancel, Rate: req.Rate}
+	r, err := controller.AskFor[metadata.RemovedBroker](ctx, b.client, command)
+	return wire.RemovedBroker{Left: r.Left, Moving: r.Moving, Done: r.Done, Automatic: r.Automatic}, cmp.Or(err, r.Err)
 }
 
 // Register registers a broker that joins the cluster through this broker.

@@ -39,6 +39,7 @@ type Broker struct {
 	controller  *controller.Supervisor
 	client      *controller.Client
 	membership  *controller.Membership
+	balancing   *controller.Balancing
 	disks       *controller.Disks
 	partitions  *replica.Partitions
 	dirMoves    *replica.DirMoves
@@ -225,6 +226,9 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	if b.shares, err = share.Start(share.Config{Broker: parts, Metrics: metrics.shares}); err != nil {
 		return nil, err
 	}
+	b.balancing = controller.NewBalancing(controller.BalancingConfig{
+		Sys: b.sys, Client: b.client, Metrics: metrics.balancer, Sizes: b.sizeReport, MoveLog: b.moveLog,
+	})
 	b.describe(deps)
 	if err := b.sys.Forwards.Start(); err != nil {
 		return nil, err
@@ -232,7 +236,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	root := &brokerActor{
 		sys: b.sys, links: deps.Links, static: cfg.Static, configured: cfg.Configured, opened: make(chan struct{}),
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
-		uncleanElections: &b.uncleanElections,
+		balancing: b.balancing, uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
 			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning,

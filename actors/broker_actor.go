@@ -17,11 +17,11 @@ import (
 
 // brokerActor receives each new metadata image from the controller actor of this broker. It starts, changes and stops
 // replicas as the image requires. Then it publishes the image, informs the other parts, and answers the requests that
-// changed the metadata. It also supervises the controller actor.
+// changed the metadata. It also supervises the controller actor and the balancer actor.
 //
 //	controller --ImageApplied--> brokerActor --> Host.Follow     topics and replicas
 //	                                 |-------> System.Image      the image that all parts of this broker read
-//	                                 |-------> Groups, Transactions, Shares, Membership
+//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing
 //	                                 '-------> Host.Followed     replies to the requests that changed the metadata
 type brokerActor struct {
 	sys        *system.System
@@ -31,6 +31,7 @@ type brokerActor struct {
 	opened     chan struct{}         // closed when the metadata log is open
 	controller *controller.Supervisor
 	membership *controller.Membership
+	balancing  *controller.Balancing
 	groups     *group.Groups
 	host       *replica.Host
 
@@ -56,7 +57,7 @@ func (b *brokerActor) Receive(ctx actor.Context) {
 	case *stopBroker:
 		b.onStop(ctx, msg)
 	default:
-		if !b.controller.Receive(ctx, b.stopped != nil) {
+		if !b.controller.Receive(ctx, b.stopped != nil) && !b.balancing.Receive(ctx) {
 			b.host.Receive(ctx)
 		}
 		b.stopIfDone(ctx)
@@ -87,6 +88,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.groups.ImageChanged(before, image, &msg.Delta)
 	b.transactions.ImageChanged(image, &msg.Delta)
 	b.shares.ImageChanged(&msg.Delta)
+	b.balancing.ImageChanged(ctx, before, image, &msg.Delta)
 	if len(delta.Configs) > 0 && b.configured != nil {
 		b.configured(image)
 	}
@@ -114,6 +116,7 @@ func (b *brokerActor) updateLink(image *metadata.Local, id wire.BrokerID) {
 func (b *brokerActor) onStop(ctx actor.Context, msg *stopBroker) {
 	b.stopped = msg.done
 	b.host.Stop(ctx)
+	b.balancing.Stop(ctx)
 	b.controller.Stop(ctx)
 	b.stopIfDone(ctx)
 }

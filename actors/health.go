@@ -46,6 +46,9 @@ type health struct {
 func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.ClusterHealth {
 	h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}}
 	h.checkController(&described.Quorum)
+	for _, blocker := range described.Blockers {
+		h.warn("replicas cannot move: %s", blocker)
+	}
 	for _, b := range image.Brokers() {
 		if b.Fenced {
 			kind := becauseWarned

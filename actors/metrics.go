@@ -3,6 +3,7 @@ package actors
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/group"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -19,6 +20,7 @@ type Metrics struct {
 
 	transactions *transaction.Metrics
 	shares       *coordinator.Metrics
+	balancer     *controller.Metrics
 }
 
 // NewMetrics registers the actors' metrics.
@@ -26,6 +28,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	return &Metrics{
 		system: system.NewMetrics(reg), replica: replica.NewMetrics(reg), groups: group.NewMetrics(reg),
 		transactions: transaction.NewMetrics(reg), shares: coordinator.NewMetrics(reg, "share_state", "share group state"),
+		balancer: controller.NewMetrics(reg),
 	}
 }
 

@@ -32,7 +32,7 @@ func isClientChange(command metadata.Command) bool {
 	case metadata.FinishUpgrade:
 		return !c.DryRun
 	case metadata.DeleteTopics, metadata.CreateACLs, metadata.DeleteACLs, metadata.AlterCredentials,
-		metadata.ElectLeaders, metadata.AlterReassignments, metadata.RemoveBroker:
+		metadata.ElectLeaders, metadata.AlterReassignments, metadata.RemoveBroker, metadata.ReleaseTopics:
 		return true
 	}
 	return false

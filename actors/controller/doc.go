@@ -18,6 +18,7 @@
 //	positions_file.go, log_copier.go     remember how far the logs have reached, and replace a log that has gone back
 //	membership.go, heartbeats.go         the lease of this broker, and its reports of dead brokers
 //	disks.go, slow_disks.go              the health of the log directories, which heartbeats report
+//	balancing.go, balancer.go            repair and balance the cluster while this broker is the controller; metrics.go
 //	producer_ids.go                      allocates producer ids in blocks
 //	gossip_keys.go                       replaces the key that encrypts gossip
 package controller

@@ -175,6 +175,7 @@ var duties = map[string]string{
 	"controller/log":       "writes the metadata log",
 	"controller/snapshots": "writes snapshots of the metadata",
 	"isr-proposals":        "reports changes of in-sync replicas to the controller",
+	"balancer":             "chooses the replicas that move, to repair and balance the cluster",
 	"inquiries":            "when the controller does not answer, asks other brokers whether this one still leads its partitions",
 	"commands":             "sends commands to the controller on another broker",
 	"membership":           "sends heartbeats to the controller",
