@@ -3,12 +3,15 @@ package actors
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/faultfs"
@@ -375,6 +378,18 @@ func TestBrokerOfReleasedVersionIsNotAskedAndCanBeRemoved(t *testing.T) {
 		if disturbed.Load() {
 			t.Error("the controller has asked the released broker for its sizes, want no request that it does not know")
 		}
+	})
+}
+
+func TestMetricsCountWhatBlocksMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		registry := prometheus.NewPedanticRegistry()
+		c := startWith(t, Dependencies{FS: blankDisk(t), Metrics: NewMetrics(registry), Logger: slog.New(slog.DiscardHandler)})
+		defer c.end()
+		c.disk.SetFree(1 << 30)
+		c.awaitBalance("the full disk blocks", func(s *wire.Balance) bool { return len(s.Blockers) > 0 })
+		synctest.Wait()
+		expectValues(t, gathered(t, registry), map[string]float64{"troupe_balance_blockers": 1, "troupe_balance_moves": 0})
 	})
 }
 

@@ -36,6 +36,19 @@ type controllerRun struct {
 	started chan struct{}                  // closed when the controller actor has been spawned
 	failed  chan error                     // error in the message controllerFailed
 	stopped chan struct{}                  // closed when the controller actor has stopped
+	busy    atomic.Int64                   // nanoseconds that the controller actor has spent on messages
+}
+
+// timed adds up the time that an actor spends on its messages.
+type timed struct {
+	actor.Actor
+	busy *atomic.Int64
+}
+
+func (t *timed) Receive(ctx actor.Context) {
+	began := time.Now()
+	t.Actor.Receive(ctx)
+	t.busy.Add(int64(time.Since(began)))
 }
 
 // brokerProbe spawns the controller. Like the broker actor, it receives each ImageApplied, stores the image, and calls the
@@ -51,7 +64,7 @@ func (p *brokerProbe) Receive(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *actor.Started:
 		p.cfg.broker = ctx.Self()
-		pid, err := p.run.sys.Spawn(p.name, func() actor.Actor { return newController(p.cfg) })
+		pid, err := p.run.sys.Spawn(p.name, func() actor.Actor { return &timed{newController(p.cfg), &p.run.busy} })
 		if err != nil {
 			panic(err)
 		}

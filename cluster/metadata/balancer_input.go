@@ -148,6 +148,9 @@ func (in *input) addLog(on wire.BrokerID, log wire.LogSize) {
 		return
 	}
 	p.Bytes = max(p.Bytes, log.Bytes)
+	if p.Adding == 0 {
+		return
+	}
 	if at := slices.Index(p.Replicas, on); at >= 0 && ReplicaSet(p.Adding).has(at) {
 		in.copied[newReplica{log.TopicPartition, on}] = max(log.Bytes, 0)
 	}

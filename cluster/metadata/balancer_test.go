@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -216,50 +215,4 @@ func TestPreviewFailsLikeTheRemoval(t *testing.T) {
 			t.Errorf("dry run without the brokers %v = %+v, %v; want %v", without, status, err, want)
 		}
 	}
-}
-
-// BenchmarkBalanceMillionPartitions compares a round of the Balancer with the work that it causes in the controller: the decision
-// on its commands, and the next image. The controller's actor only passes that work to its children.
-func BenchmarkBalanceMillionPartitions(b *testing.B) {
-	const brokers, topics, partitions = 1000, 100, 10_000
-	c := newCluster(b, brokers-1)
-	reports := make(map[wire.BrokerID][]wire.LogSize)
-	for n := range topics {
-		id := c.mustCreate(fmt.Sprint("t", n), partitions, 3)
-		for p := range c.img.topicByID(id).all {
-			for _, on := range p.replicas {
-				reports[on] = append(reports[on], wire.LogSize{TopicPartition: wire.TopicPartition{Topic: id, Partition: p.number}, Bytes: int64(1+p.number%100) << 24})
-			}
-		}
-	}
-	c.do(registration(brokers, 1))
-	c.mustSet(allBrokers, keyBalanceSettle, "0")
-	var balancer Balancer
-	for _, one := range c.img.brokers {
-		dir := wire.DirSizes{ID: string(one.Directories[0].ID), Size: 1 << 43, Free: 1 << 43, Logs: reports[one.ID]}
-		for _, log := range dir.Logs {
-			dir.Free -= log.Bytes
-		}
-		balancer.Report(one.ID, one.Incarnation, &wire.SizeReport{Dirs: []wire.DirSizes{dir}}, c.env.Now)
-	}
-	round := balancer.Round(c.img, c.env.Now)
-	if len(round.Plan.Begin) == 0 {
-		b.Fatalf("the plan has no move, and the blockers %+v; want moves to the new broker", round.Plan.Blockers)
-	}
-	b.Run("round", func(b *testing.B) {
-		for b.Loop() {
-			balancer.Round(c.img, c.env.Now).Status()
-		}
-	})
-	b.Run("commands", func(b *testing.B) {
-		for b.Loop() {
-			for _, command := range round.Commands {
-				records := command.Decide(c.img, c.env).Records
-				records = append(records, Note(c.img, command, records, c.env, c.env.Now))
-				if _, _, err := c.img.Apply(c.img.Index()+1, records); err != nil {
-					b.Fatal(err)
-				}
-			}
-		}
-	})
 }

@@ -246,6 +246,20 @@ func TestReplicaOfGoneDirectoryIsRebuiltInAnotherOne(t *testing.T) {
 	c.expectRate(id, 0)
 }
 
+// A disk that fails often makes a single log fail first.
+func TestRebuiltReplicaIsUsableAlthoughItsOldLogHadFailed(t *testing.T) {
+	c := newCluster(t, 0)
+	c.do(twoDisks(1))
+	c.do(registration(2, 1))
+	id := c.createOn("t", []wire.BrokerID{2, 1})
+	lost, _ := c.img.Directory(id, 0, 1)
+	c.do(FailReplicas{Broker: 1, Incarnation: 1, Replicas: []wire.TopicPartition{{Topic: id}}})
+	c.do(FailDirectories{Broker: 1, Incarnation: 1, Directories: []DirectoryID{lost}})
+	c.mark(1, func(m *BrokerMarked) { m.Directories[0].Gone, m.Directories[1].Gone = true, true })
+	c.do(c.plan(id, balance.Repair, 1, 1))
+	c.mustJoin(id, 1, 2)
+}
+
 func TestRunningMoveFollowsChangedRates(t *testing.T) {
 	c := newCluster(t, 4)
 	a, b := c.createOn("a", []wire.BrokerID{1, 2, 3}), c.createOn("b", []wire.BrokerID{1, 2, 3})

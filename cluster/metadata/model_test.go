@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
@@ -471,6 +472,22 @@ func anyOperatorCommand(t *rapid.T, topic wire.Topic, n int32) Command {
 	}}
 }
 
+// anyPlan draws a plan that begins or cancels a move of the given partition.
+func anyPlan(t *rapid.T, img *Image, tp wire.TopicPartition, p *wire.Partition) Command {
+	if len(p.Adding) > 0 {
+		return ChangeMoves{Index: img.Index(), Cancel: []balance.Cancel{{TopicPartition: tp, Epoch: p.PartitionEpoch}}}
+	}
+	at := rapid.IntRange(0, len(p.Replicas)-1).Draw(t, "replica")
+	m := balance.Move{
+		TopicPartition: tp, Epoch: p.PartitionEpoch, Target: slices.Clone(p.Replicas), From: p.Replicas[at], Goal: balance.Shares,
+		To: wire.BrokerID(rapid.IntRange(1, 5).Draw(t, "to")), Directory: uint8(rapid.IntRange(0, 1).Draw(t, "directory")),
+	}
+	if m.Target[at] = m.To; img.broker(m.From).Draining {
+		m.Goal = balance.Drain
+	}
+	return ChangeMoves{Index: img.Index(), Begin: []balance.Move{m}}
+}
+
 // someDirectories draws some of the directories that a broker can have.
 func someDirectories(t *rapid.T, id wire.BrokerID) (dirs []DirectoryID) {
 	own := registration(id, 1).Directories[0]
@@ -516,6 +533,9 @@ func anyPartitionCommand(t *rapid.T, img *Image) Command {
 		b, _ := img.Registration(rapid.SampledFrom(p.Replicas).Draw(t, "replica"))
 		reported := ReportedReplica{Topic: topic.ID, Partition: n, End: wire.Offset(rapid.IntRange(0, 9).Draw(t, "end"))}
 		return ReportReplicas{Broker: b.ID, Incarnation: b.Incarnation, Replicas: []ReportedReplica{reported}}
+	}
+	if rapid.IntRange(0, 2).Draw(t, "planned") == 0 {
+		return anyPlan(t, img, wire.TopicPartition{Topic: topic.ID, Partition: n}, &p)
 	}
 	if rapid.Bool().Draw(t, "by an operator") {
 		return anyOperatorCommand(t, topic, n)
