@@ -65,11 +65,11 @@ func TestChangeOfKeyWithoutEffectIsReported(t *testing.T) {
 	b.expect(exitDone, "16, without effect in Troupe\n", "", "", "cluster", "config", "set", "num.io.threads=16")
 	b.expect(exitDone, "true, without effect in Troupe\n", "", "", "cluster", "config", "set", "preallocate=true", "--topic=orders")
 	b.expect(exitDone, "without effect in Troupe\n", "", "", "cluster", "config", "set", "num.network.threads=16", "--dry-run")
-	b.expect(exitFailed, "", "ssl.provider: Troupe has only Go's implementation", "", "cluster", "config", "set", "ssl.provider=Conscrypt", "--broker=1")
+	b.expect(exitFailed, "", "principal.builder.class: Troupe cannot run Java", "", "cluster", "config", "set", "principal.builder.class=com.example.B", "--broker=1")
 	b.expect(exitDone, "controller.listener.names CONTROLLER - start after restart", "", "", "cluster", "config", "list", "controller.listener.names")
 	broker.stop(t, syscall.SIGTERM)
 	for key, want := range map[string]bool{
-		"flush.ms": true, "num.io.threads": true, "preallocate": true, "retention.ms": false, "num.network.threads": false, "ssl.provider": false,
+		"flush.ms": true, "num.io.threads": true, "preallocate": true, "retention.ms": false, "num.network.threads": false, "principal.builder.class": false,
 	} {
 		if got := strings.Contains(broker.stderr.String(), `without effect in troupe" key=`+key); got != want {
 			t.Errorf("the log names %s = %t, want %t; log:\n%s", key, got, want, broker.stderr)
