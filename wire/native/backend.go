@@ -25,6 +25,9 @@ type Backend interface {
 	Events(ctx context.Context) []wire.Event
 	ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList
 	RemoveBroker(ctx context.Context, req wire.RemoveBroker) (wire.RemovedBroker, error)
+	// Balance returns the shares of the brokers and the moves of the planner. Callers must not change the answer.
+	Balance(ctx context.Context, req wire.BalanceRequest) (wire.Balance, error)
+	ReleaseTopics(ctx context.Context, req wire.ReleaseTopics) (wire.ReleasedTopics, error)
 	FinishUpgrade(ctx context.Context, req wire.FinishUpgrade) (wire.UpgradeProgress, error)
 	DescribeGossipKeys(ctx context.Context) []wire.GossipKeys
 	RotateGossipKey(ctx context.Context, req wire.RotateGossipKey) ([]wire.GossipKeys, error)

@@ -71,6 +71,19 @@ func (c *call) removeBroker(ctx context.Context, req *wire.RemoveBroker) wire.Me
 	return orFailure(&removed, err)
 }
 
+func (c *call) balance(ctx context.Context, req *wire.BalanceRequest) wire.Message {
+	balance, err := c.backend.Balance(ctx, *req)
+	return orFailure(&balance, err)
+}
+
+func (c *call) releaseTopics(ctx context.Context, req *wire.ReleaseTopics) wire.Message {
+	released, err := c.backend.ReleaseTopics(ctx, *req)
+	if errors.Is(err, wire.UnknownTopicOrPartition) { // in a Failure, this error would make clients repeat the request
+		err = wire.Errorf(wire.ResourceNotFound, "%s", wire.Sentence(err))
+	}
+	return orFailure(&released, err)
+}
+
 func (c *call) finishUpgrade(ctx context.Context, req *wire.FinishUpgrade) wire.Message {
 	progress, err := c.backend.FinishUpgrade(ctx, *req)
 	return orFailure(&progress, err)

@@ -104,6 +104,11 @@ func (b *guarded) RemoveBroker(context.Context, wire.RemoveBroker) (wire.Removed
 	return wire.RemovedBroker{}, nil
 }
 
+func (b *guarded) ReleaseTopics(ctx context.Context, q wire.ReleaseTopics) (wire.ReleasedTopics, error) {
+	b.note("ReleaseTopics")
+	return b.Broker.ReleaseTopics(ctx, q)
+}
+
 func (b *guarded) FinishUpgrade(ctx context.Context, q wire.FinishUpgrade) (wire.UpgradeProgress, error) {
 	b.note("FinishUpgrade")
 	return b.Broker.FinishUpgrade(ctx, q)
@@ -220,6 +225,8 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindElectLeaders:       {&wire.ElectLeaders{}, "Alter cluster", nil},
 		wire.KindAlterReassignments: {&wire.AlterReassignments{}, "Alter cluster", nil},
 		wire.KindRemoveBroker:       {&wire.RemoveBroker{Broker: 9}, "Alter cluster", nil},
+		wire.KindBalance:            {&wire.BalanceRequest{Without: []wire.BrokerID{9}}, "Describe cluster", nil},
+		wire.KindReleaseTopics:      {&wire.ReleaseTopics{All: true}, "Alter cluster", nil},
 		wire.KindFinishUpgrade:      {&wire.FinishUpgrade{}, "Alter cluster", nil},
 		wire.KindGossipKeys:         {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindRotateGossipKey:    {&wire.RotateGossipKey{}, "Alter cluster", nil},

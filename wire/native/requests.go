@@ -105,6 +105,9 @@ var requests = []request{
 	{wire.KindShareHeartbeat, "share_heartbeat", rights.ShareGroupHeartbeat, (*conn).askGroup},
 	{wire.KindShareFetch, "share_fetch", rights.ShareFetch, (*conn).shareFetch},
 	{wire.KindShareAcknowledge, "share_acknowledge", rights.ShareAcknowledge, asCall((*call).shareAcknowledge)},
+
+	{wire.KindBalance, "balance", rights.Balance, asCall((*call).balance)},
+	{wire.KindReleaseTopics, "release_topics", rights.ReleaseTopics, asCall((*call).releaseTopics)},
 }
 
 // unknownRequest stands for all kinds without a row in requests.

@@ -141,6 +141,28 @@ func (b *Broker) RemoveBroker(_ context.Context, req wire.RemoveBroker) (wire.Re
 	return wire.RemovedBroker{Done: true}, nil
 }
 
+// Balance describes an even cluster in which the brokers have no replicas.
+func (b *Broker) Balance(ctx context.Context, _ wire.BalanceRequest) (wire.Balance, error) {
+	balance := wire.Balance{Mode: "full", ModeSet: true, Even: true}
+	for _, one := range b.DescribeCluster(ctx).Brokers {
+		balance.Brokers = append(balance.Brokers, wire.BrokerShare{Broker: one.ID, Rack: one.Rack, Standing: one.Standing})
+	}
+	return balance, nil
+}
+
+// ReleaseTopics releases no topic, since none is pinned. It fails if a named topic does not exist.
+func (b *Broker) ReleaseTopics(_ context.Context, req wire.ReleaseTopics) (wire.ReleasedTopics, error) {
+	c := b.cluster
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range req.Topics {
+		if c.topics[name] == nil {
+			return wire.ReleasedTopics{}, wire.Errorf(wire.UnknownTopicOrPartition, "topic %q does not exist", name)
+		}
+	}
+	return wire.ReleasedTopics{}, nil
+}
+
 // assigned returns the replicas of a partition.
 func (p *partition) assigned() []wire.BrokerID {
 	if p.replicas == nil {
