@@ -117,26 +117,33 @@ func (cl *Client) Reassignments(ctx context.Context) (map[string][]PartitionInfo
 	return underWay, nil
 }
 
-// RemoveBroker removes a broker permanently from the cluster. Each call starts to move more of the broker's replicas to
-// other brokers. Repeat the call until Done is set in the result.
+// RemoveBroker removes a broker permanently from the cluster. If Automatic is set in the result, the controller moves the
+// broker's replicas and removes the broker by itself. Otherwise each call starts to move more replicas. In both cases
+// the caller can repeat the call until Done is set in the result, or until the broker is no longer registered.
 func (cl *Client) RemoveBroker(ctx context.Context, id int32) (Removal, error) {
-	return cl.removeBroker(ctx, id, false)
+	return cl.RemoveBrokerThrottled(ctx, id, 0)
+}
+
+// RemoveBrokerThrottled is like RemoveBroker, but limits the bytes per second that all moves of the removal copy
+// together. A limit of 0 keeps that of an earlier call. The limit has no effect unless Automatic is set in the result.
+func (cl *Client) RemoveBrokerThrottled(ctx context.Context, id int32, bytesPerSecond int64) (Removal, error) {
+	return cl.removeBroker(ctx, &wire.RemoveBroker{Broker: wire.BrokerID(id), Rate: bytesPerSecond})
 }
 
 // KeepBroker cancels RemoveBroker. Replicas that are already moving continue to move.
 func (cl *Client) KeepBroker(ctx context.Context, id int32) error {
-	_, err := cl.removeBroker(ctx, id, true)
+	_, err := cl.removeBroker(ctx, &wire.RemoveBroker{Broker: wire.BrokerID(id), Cancel: true})
 	return err
 }
 
-func (cl *Client) removeBroker(ctx context.Context, id int32, cancel bool) (Removal, error) {
+func (cl *Client) removeBroker(ctx context.Context, req *wire.RemoveBroker) (Removal, error) {
 	var reply wire.RemovedBroker
-	err := cl.askForChange(ctx, wire.KindRemoveBroker, &wire.RemoveBroker{Broker: wire.BrokerID(id), Cancel: cancel}, &reply)
+	err := cl.askForChange(ctx, wire.KindRemoveBroker, req, &reply)
 	switch {
-	case err != nil && cancel:
-		return Removal{}, fmt.Errorf("cancel the removal of broker %d: %w", id, err)
+	case err != nil && req.Cancel:
+		return Removal{}, fmt.Errorf("cancel the removal of broker %d: %w", req.Broker, err)
 	case err != nil:
-		return Removal{}, fmt.Errorf("remove broker %d: %w", id, err)
+		return Removal{}, fmt.Errorf("remove broker %d: %w", req.Broker, err)
 	}
 	return reply, nil
 }

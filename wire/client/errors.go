@@ -26,6 +26,9 @@ const (
 
 	// ErrNotAuthenticated is the error if the user or the password is wrong, or if the broker needs a Login.
 	ErrNotAuthenticated = wire.SASLAuthenticationFailed
+
+	// ErrUnsupportedVersion is the error if a request needs a newer version of Troupe, or a higher metadata version.
+	ErrUnsupportedVersion = wire.UnsupportedVersion
 )
 
 // ErrorCode is a Kafka error code.
