@@ -144,6 +144,13 @@ func (s source) ExplainPartition(ctx context.Context, topic string, partition in
 	return s.n.broker.ExplainPartition(ctx, topic, partition)
 }
 
+func (s source) Balance(ctx context.Context) (wire.Balance, error) {
+	if !s.n.serving.Load() {
+		return wire.Balance{}, errNotServing
+	}
+	return s.n.broker.Balance(ctx, wire.BalanceRequest{})
+}
+
 func (s source) ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList {
 	if !s.n.serving.Load() {
 		return new(wire.ActorList)

@@ -23,6 +23,19 @@ func Readable(key, value string) string {
 	return ""
 }
 
+// Size formats a number of bytes in the largest unit that gives a value of at least 1: 512 B, 2.5 MiB.
+func Size(bytes int64) string {
+	const units = "KMGTPE"
+	if bytes < 1<<10 {
+		return strconv.FormatInt(bytes, 10) + " B"
+	}
+	value, unit := float64(bytes)/(1<<10), 0
+	for value >= 1<<10 && unit < len(units)-1 {
+		value, unit = value/(1<<10), unit+1
+	}
+	return strconv.FormatFloat(value, 'f', 1, 64) + " " + units[unit:unit+1] + "iB"
+}
+
 type unitName struct {
 	name string
 	size int64

@@ -8,6 +8,7 @@
 //	/explain       page that says why a partition has a problem: /explain?topic=NAME&partition=0
 //	/events        page that says what happened lately: lost brokers, elections, rebalances
 //	/brokers       page with all brokers and their disks, reassignments and open transactions; /brokers/ID shows one
+//	               /brokers/balance compares the brokers with their shares, and shows the moves that even them
 //	/actors        page with the actors of all brokers
 //	/access        page with all users and what they may do; below it are pages with limits and with the connected clients
 //	/healthz       200 while the process runs
@@ -103,6 +104,8 @@ type Source interface {
 	// BrokerFailure says what happens if a broker fails now. The result names only the topics for which the function sees
 	// returns true.
 	BrokerFailure(ctx context.Context, id wire.BrokerID, sees func(topic string) bool) wire.BrokerOutlook
+	// Balance returns the shares of the brokers and the moves of the planner. The caller must not change the answer.
+	Balance(ctx context.Context) (wire.Balance, error)
 	// ListActors lists actors of all brokers. The list is empty before this broker serves clients.
 	ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList
 	// KillActor makes an actor of a broker panic, if that broker allows it.
@@ -286,6 +289,7 @@ func (c *Console) table(metrics map[string]http.Handler, files http.Handler) []r
 		{"GET /events", rights.SeeConsole, http.HandlerFunc(c.events)},
 		{"GET /explain", rights.SeeConsole, http.HandlerFunc(c.explainPartition)},
 		{"GET /brokers", rights.SeeConsole, http.HandlerFunc(c.brokers)},
+		{"GET /brokers/balance", rights.Balance, http.HandlerFunc(c.balance)},
 		{"GET /brokers/{id}", rights.SeeConsole, http.HandlerFunc(c.broker)},
 		{"POST /brokers/reassignments/cancel", rights.SeeConsole, c.changeCluster(c.cancelReassignment)},
 		{"POST /brokers/transactions/abort", rights.SeeConsole, c.changeCluster(c.abortTransaction)},

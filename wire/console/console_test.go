@@ -36,6 +36,9 @@ type fakeBroker struct {
 
 	transactions fakeTransactions
 
+	balanceErr error               // answer to Balance instead of unevenCluster
+	balanceSet func(*wire.Balance) // changes the answer to Balance; may be nil
+
 	chaos    bool     // whether actors may be killed
 	killed   []string // broker and name of each killed actor
 	security *fakeSecurity

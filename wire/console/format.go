@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/amount"
 )
 
 // formats are the functions that templates can call.
@@ -67,17 +68,7 @@ func volume(n int64) string { return sizeOf(int64(wire.PerSecond(n) + 0.5)) }
 // size formats a number of bytes in the largest unit that gives a value of at least 1.
 func size(n reflect.Value) string { return sizeOf(n.Int()) }
 
-func sizeOf(bytes int64) string {
-	const units = "KMGTPE"
-	if bytes < 1<<10 {
-		return strconv.FormatInt(bytes, 10) + "\u00a0B"
-	}
-	value, unit := float64(bytes)/(1<<10), 0
-	for value >= 1<<10 && unit < len(units)-1 {
-		value, unit = value/(1<<10), unit+1
-	}
-	return strconv.FormatFloat(value, 'f', 1, 64) + "\u00a0" + units[unit:unit+1] + "iB"
-}
+func sizeOf(bytes int64) string { return strings.Replace(amount.Size(bytes), " ", "\u00a0", 1) }
 
 // duration formats a duration with two or three digits: 850 µs, 12 ms, 1.5 s.
 func duration(d time.Duration) string {

@@ -140,6 +140,7 @@ func TestPagesNeedPermissions(t *testing.T) {
 		{"/explain?topic=orders&partition=0", 401, 403, 403, 200}, // needs Describe on the topic
 		{"/brokers", 401, 403, 200, 200},
 		{"/brokers/1", 401, 403, 200, 200},
+		{"/brokers/balance", 401, 403, 200, 200},
 		{"/actors", 401, 403, 200, 200},
 		{"/access", 401, 403, 200, 200},
 		{"/access/user?name=alice", 401, 403, 200, 200},

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"net/http"
 	"time"
 
@@ -52,16 +53,16 @@ func (c *Console) eventRows(r *http.Request, report *wire.ClusterReport, limit i
 		case e.Topic != "" && !topics.SeesTopic(e.Topic):
 			e.Topic = ""
 		}
-		rows = append(rows, eventRow{
-			Event: e, Ago: max(now.Sub(e.Time), 0), Class: eventClass(&e), Key: e.Time.Format(time.RFC3339Nano) + string(e.Kind) + string(e.Group),
-		})
+		key := fmt.Sprintf("%s %s %d %s %s/%d", e.Time.Format(time.RFC3339Nano), e.Kind, e.Broker, e.Group, e.Topic, e.Partition)
+		rows = append(rows, eventRow{Event: e, Ago: max(now.Sub(e.Time), 0), Class: eventClass(&e), Key: key})
 	}
 	return rows
 }
 
 func eventClass(e *wire.Event) string {
 	switch {
-	case e.Kind == wire.EventBrokerLost, e.Kind == wire.EventDiskFailed, e.Kind == wire.EventDamage, e.Offline+e.Unclean > 0:
+	case e.Kind == wire.EventBrokerLost, e.Kind == wire.EventDiskFailed, e.Kind == wire.EventDamage,
+		e.Kind == wire.EventBrokerGone, e.Kind == wire.EventDiskGone, e.Offline+e.Unclean > 0:
 		return "bad"
 	case e.Kind == wire.EventOutOfSync, e.Kind == wire.EventDiskSlow, e.Kind == wire.EventBrokerStops, e.Kind == wire.EventBrokerStopped:
 		return "warn"
