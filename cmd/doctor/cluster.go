@@ -18,6 +18,8 @@ type Cluster struct {
 	Topics  []Topic
 	From    int // metadata version of the cluster
 	To      int // metadata version that all brokers support
+
+	Balance *wire.Balance // nil if it is unknown
 }
 
 // Broker has the facts about a broker, as a client sees it.
@@ -75,6 +77,9 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 	for i := range c.Topics {
 		findings = append(findings, checkTopic(&c.Topics[i], online)...)
 	}
+	if c.Balance != nil {
+		findings = append(findings, checkBalance(c.Balance)...)
+	}
 	if c.To > c.From {
 		findings = append(findings, Finding{
 			Subject: "versions", Problem: fmt.Sprintf("all brokers have a new version, but the metadata version is still %d instead of %d", c.From, c.To),
@@ -86,6 +91,9 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 
 func checkBroker(b *Broker, remote bool) (findings []Finding) {
 	name, id := b.name(), strconv.Itoa(int(b.ID))
+	if b.State == string(wire.BrokerDraining) {
+		return []Finding{{Subject: name, Problem: "the broker is being removed, and its removal has not ended yet", Mend: "troupe cluster remove-broker " + id}}
+	}
 	if !b.Online {
 		return []Finding{{
 			Subject: name, Problem: "the broker is " + b.State + "; if it is lost permanently, use \"troupe cluster remove-broker " + id + "\"",

@@ -3,6 +3,7 @@
 //	machine.go, measure*.go   a machine: open files, memory, clock and disks
 //	machines.go               the machines of running brokers, and differences between their clocks
 //	cluster.go                a cluster: addresses of the brokers, partitions, replicas, versions
+//	balance.go                empty and overloaded brokers, and what keeps the cluster from balancing itself
 //	settings.go               settings that a broker objects to
 //	upgrade.go                a rolling upgrade, before the first broker restarts
 //

@@ -71,16 +71,17 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 		problem, mend string
 		advice        bool
 	}{
-		"good cluster":   {func(*Cluster) {}, "", "", false},
-		"stopped broker": {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
-		"loopback":       {func(c *Cluster) { c.Brokers[1].Host = "127.0.0.1" }, "127.0.0.1:9092 to clients, but each client", "PLAINTEXT://host2:9092", false},
-		"localhost":      {func(c *Cluster) { c.Brokers[1].Host = "localhost" }, "its own machine", "PLAINTEXT://host2:9092", false},
-		"local client":   {func(c *Cluster) { c.Remote, c.Brokers[1].Host = false, "127.0.0.1" }, "", "", false},
-		"wildcard":       {func(c *Cluster) { c.Brokers[1].Host = "::" }, "not the address of a machine", "PLAINTEXT://host2:9092", false},
-		"unknown host":   {func(c *Cluster) { c.Brokers[1].Resolve = errors.New("no such host") }, "no such host", "PLAINTEXT://HOST:9092", false},
-		"closed port":    {func(c *Cluster) { c.Brokers[1].Connect = errors.New("connection refused") }, "connection refused", "advertised.listeners=", false},
-		"other server":   {func(c *Cluster) { c.Brokers[1].Other = "broker 1" }, "another server answers there: broker 1", "advertised.listeners=", false},
-		"full disk":      {func(c *Cluster) { c.Brokers[0].Troubles = []string{"the disk is full"} }, "the disk is full", "troupe cluster health", false},
+		"good cluster":    {func(*Cluster) {}, "", "", false},
+		"stopped broker":  {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
+		"draining broker": {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "draining" }, "is being removed", "remove-broker 2", false},
+		"loopback":        {func(c *Cluster) { c.Brokers[1].Host = "127.0.0.1" }, "127.0.0.1:9092 to clients, but each client", "PLAINTEXT://host2:9092", false},
+		"localhost":       {func(c *Cluster) { c.Brokers[1].Host = "localhost" }, "its own machine", "PLAINTEXT://host2:9092", false},
+		"local client":    {func(c *Cluster) { c.Remote, c.Brokers[1].Host = false, "127.0.0.1" }, "", "", false},
+		"wildcard":        {func(c *Cluster) { c.Brokers[1].Host = "::" }, "not the address of a machine", "PLAINTEXT://host2:9092", false},
+		"unknown host":    {func(c *Cluster) { c.Brokers[1].Resolve = errors.New("no such host") }, "no such host", "PLAINTEXT://HOST:9092", false},
+		"closed port":     {func(c *Cluster) { c.Brokers[1].Connect = errors.New("connection refused") }, "connection refused", "advertised.listeners=", false},
+		"other server":    {func(c *Cluster) { c.Brokers[1].Other = "broker 1" }, "another server answers there: broker 1", "advertised.listeners=", false},
+		"full disk":       {func(c *Cluster) { c.Brokers[0].Troubles = []string{"the disk is full"} }, "the disk is full", "troupe cluster health", false},
 		"copy": {
 			func(c *Cluster) {
 				c.Brokers[0].Warnings = []string{`a copy runs; "troupe cluster recover --new-cluster" separates it`}

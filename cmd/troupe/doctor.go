@@ -57,7 +57,7 @@ func newDoctor(std streams) *cobra.Command {
 		Long: `Doctor checks the cluster, and whether clients on this machine can use the addresses that the brokers advertise. It also
 checks the machines of the running brokers: open files, memory, the clock, and the disks with their file systems. The
 brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
-brokers have set aside, with their sizes, and the settings that a broker objects to.
+brokers have set aside, with their sizes, the settings that a broker objects to, and empty or overloaded brokers.
 
 Each problem comes with a command, or with a line for a configuration. The exit code is 1 if something needs mending.
 Advice does not change the exit code.
@@ -209,6 +209,9 @@ func examineCluster(ctx context.Context, bootstrap string, remote bool) (found *
 			note(ctx, "the versions were not checked: %v", err)
 		}
 		found.From, found.To = upgrade.From, upgrade.To
+		if found.Balance, err = c.Balance(ctx); err != nil && !errors.Is(err, client.ErrUnsupportedVersion) {
+			note(ctx, "the shares of the brokers were not checked: %v", err)
+		}
 		return nil
 	})
 	return found, err
