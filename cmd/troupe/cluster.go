@@ -51,10 +51,11 @@ func newCluster(std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
 		Short: "Describe, check, change and recover a cluster",
-		Long: `Cluster has the commands that show the brokers and the health of a cluster, remove a broker, and recover a
-cluster from a single broker.`,
+		Long: `Cluster has the commands that show the brokers, the health and the balance of a cluster, remove a broker, and
+recover a cluster from a single broker.`,
 		Example: `  troupe cluster describe
   troupe cluster health --wait
+  troupe cluster balance
   troupe cluster remove-broker 3`,
 		GroupID: groupUse,
 	}
@@ -62,7 +63,7 @@ cluster from a single broker.`,
 	cmd.AddCommand(
 		newClusterDescribe(&bootstrap), newClusterHealth(std, &bootstrap), newClusterEvents(std, &bootstrap), newClusterRemoveBroker(std, &bootstrap),
 		newClusterUpgrade(&bootstrap), newClusterFinishUpgrade(std, &bootstrap), newClusterConfig(std, &bootstrap), newClusterSecure(std, &bootstrap),
-		newClusterRecover(std), newClusterYield(std), newClusterReplaceDirectory(std),
+		newClusterBalance(std, &bootstrap), newClusterRecover(std), newClusterYield(std), newClusterReplaceDirectory(std),
 		newClusterGossipKeys(&bootstrap), newClusterRotateGossipKey(&bootstrap),
 	)
 	return cmd

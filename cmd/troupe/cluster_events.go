@@ -35,8 +35,9 @@ func newClusterEvents(std streams, bootstrap *string) *cobra.Command {
 		Use:   "events",
 		Short: "Show what happened lately: lost brokers, elections, rebalances",
 		Long: `Events shows what happened to brokers, disks, partitions and groups, when, and why. The newest event comes first.
-Examples are a lost broker, the election of another leader, or a rebalance of a group. The cluster keeps about the
-last 200 events, also when brokers restart. For all rebalances of a group, see "troupe group history".`,
+Examples are a lost broker, the election of another leader, the move of a replica, or a rebalance of a group. The
+cluster keeps about the last 200 events, also when brokers restart. For all rebalances of a group, see
+"troupe group history".`,
 		Example: `  troupe cluster events
   troupe cluster events --limit 10
   troupe cluster events --json | jq '.[] | select(.kind == "broker-lost")'`,

@@ -340,12 +340,21 @@ func TestErrorsOfClusterCommandsNameNextStep(t *testing.T) {
 	bootstrap := "--bootstrap=" + startBroker(t, t.TempDir()).ready["kafka"]
 	must(t, "", "topic", "create", "there", bootstrap)
 	checkCommands(t, bootstrap, []commandCase{
-		{"cluster", exitUsage, "needs one more word: config, describe"},
+		{"cluster", exitUsage, "needs one more word: balance, config, describe"},
 		{"cluster describe extra", exitUsage, "one argument too many"},
 		{"cluster remove-broker", exitUsage, "ID is missing"},
 		{"cluster remove-broker one", exitUsage, "troupe cluster describe"},
 		{"cluster remove-broker 9 --yes", exitFailed, "troupe cluster describe"},
 		{"cluster remove-broker 1 --yes", exitFailed, "last one"},
+		{"cluster remove-broker 9 --dry-run", exitFailed, "troupe cluster describe"},
+		{"cluster remove-broker 1 --dry-run", exitFailed, "last one"},
+		{"cluster remove-broker 1 --dry-run --cancel", exitUsage, "--cancel"},
+		{"cluster remove-broker 1 --throttle 1MB --cancel", exitUsage, "--cancel"},
+		{"cluster balance extra", exitUsage, "release"},
+		{"cluster balance release", exitUsage, "--all"},
+		{"cluster balance release there --all", exitUsage, "--all"},
+		{"cluster balance release gone", exitFailed, "troupe topic list"},
+		{"cluster balance release there", exitDone, ""},
 		{"cluster health --timeout soon", exitUsage, "--timeout soon"},
 		{"topic reassign", exitUsage, "NAME is missing"},
 		{"topic reassign there", exitUsage, "--brokers 1,2,3"},
@@ -391,7 +400,7 @@ func TestPlannerMovesAsFewReplicasAsPossible(t *testing.T) {
 		"fewer replicas":             {topicOn([]int32{1, 2, 3}, []int32{2, 3, 1}, []int32{3, 1, 2}), []wire.BrokerID{1, 2, 3}, 1, 0},
 		"more replicas than brokers": {topicOn([]int32{1, 2, 3}), []wire.BrokerID{2, 3}, 0, 0},
 	} {
-		moves := newPlanner(c.brokers, nil).plan([]client.Topic{c.topic}, c.factor)
+		moves := spreadTopics([]client.Topic{c.topic}, plannerHosts(c.brokers, nil), c.factor, nil)
 		target := make(map[int32][]wire.BrokerID)
 		for _, p := range c.topic.Partitions {
 			target[p.Partition] = brokerIDs(p.Replicas)
@@ -433,7 +442,7 @@ func TestPlannerMovesAsFewReplicasAsPossible(t *testing.T) {
 
 func TestPlannerSpreadsReplicasOverRacks(t *testing.T) {
 	racks := map[wire.BrokerID]string{1: "a", 2: "a", 3: "b", 4: "b"}
-	moves := newPlanner([]wire.BrokerID{1, 2, 3, 4}, racks).plan([]client.Topic{topicOn([]int32{1}, []int32{2}, []int32{3}, []int32{4})}, 2)
+	moves := spreadTopics([]client.Topic{topicOn([]int32{1}, []int32{2}, []int32{3}, []int32{4})}, plannerHosts([]wire.BrokerID{1, 2, 3, 4}, racks), 2, nil)
 	for _, m := range moves {
 		if racks[m.Replicas[0]] == racks[m.Replicas[1]] {
 			t.Errorf("replicas of partition %d = %v, want different racks", m.Partition, m.Replicas)
@@ -441,5 +450,17 @@ func TestPlannerSpreadsReplicasOverRacks(t *testing.T) {
 	}
 	if len(moves) != 4 {
 		t.Errorf("partitions with a second replica = %d, want 4", len(moves))
+	}
+}
+
+func TestPlannerEvensBytes(t *testing.T) {
+	sizes := map[client.PartitionName]int64{{Topic: "t", Partition: 0}: 10 << 30, {Topic: "t", Partition: 1}: 10 << 30}
+	topic := topicOn([]int32{1}, []int32{1}, []int32{2}, []int32{2})
+	brokers := []wire.BrokerID{1, 1, 2, 2}
+	for _, m := range spreadTopics([]client.Topic{topic}, plannerHosts([]wire.BrokerID{2, 1}, nil), 0, sizes) {
+		brokers[m.Partition] = m.Replicas[0]
+	}
+	if brokers[0] == brokers[1] {
+		t.Errorf("brokers of the partitions = %v, want the two large partitions 0 and 1 on different brokers", brokers)
 	}
 }

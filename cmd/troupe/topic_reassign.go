@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,12 +39,15 @@ const reassignHelp = `Reassign moves partitions to other brokers. --brokers spre
 in sync. To leave capacity for clients, at most --at-once partitions move at the same time. If the command is
 interrupted, partitions that are moving continue to move, and the command does not start the others.
 
+The cluster balances itself unless balance.mode says otherwise, so a new broker needs no reassignment. A reassignment
+pins its topic: the cluster then only repairs the topic, until "troupe cluster balance release".
+
 --throttle limits the bytes that each broker sends to new replicas in a second. It sets the configuration
 leader.replication.throttled.rate of all brokers, and removes it when all partitions have moved. If the command is
 interrupted, the limit stays until --cancel removes it.
 
---cancel cancels all open reassignments of the topics. The partitions keep their old replicas. If no other topic is
-being reassigned, --cancel also removes the limit of --throttle.`
+--cancel cancels all open reassignments of the topics. The partitions keep their old replicas. If no client is
+reassigning another topic, --cancel also removes the limit of --throttle.`
 
 func newTopicReassign(std streams, bootstrap *string) *cobra.Command {
 	var f reassignFlags
@@ -108,7 +112,23 @@ func (f *reassignFlags) run(cmd *cobra.Command, std streams, c *client.Client, n
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "moved %s\n", plural(int64(len(moves)), "partition"))
+	notePinned(ctx, c, names)
 	return err
+}
+
+// notePinned tells the user if the cluster would balance some of the topics, but no longer does so.
+func notePinned(ctx context.Context, c *client.Client, names []string) {
+	ctx, cancel := context.WithTimeout(ctx, reassignPatience)
+	defer cancel()
+	b, err := c.Balance(ctx)
+	if err != nil || !b.Allows(wire.GoalShares) { // the partitions have moved, so an error is no failure of the command
+		return
+	}
+	pinned := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !slices.Contains(b.Pinned, name) })
+	if len(pinned) > 0 {
+		note(ctx, "the partitions stay where they are now; \"troupe cluster balance release %s\" lets the cluster balance them again",
+			strings.Join(pinned, " "))
+	}
 }
 
 // move carries out the reassignments. With --throttle it limits the rate at which each broker sends records to new replicas, and removes
@@ -192,7 +212,13 @@ func (f *reassignFlags) plan(ctx context.Context, c *client.Client, names []stri
 			return nil, nil, fmt.Errorf("there is no broker %d; \"troupe cluster describe\" shows the brokers", id)
 		}
 	}
-	return newPlanner(brokers, racks).plan(topics, int(f.factor)), topics, nil
+	ctx, cancel = context.WithTimeout(ctx, reassignPatience)
+	defer cancel()
+	sizes, err := c.PartitionSizes(ctx)
+	if err != nil {
+		note(ctx, "the plan counts partitions of unknown size as empty: %v", err)
+	}
+	return spreadTopics(topics, plannerHosts(brokers, racks), int(f.factor), sizes), topics, nil
 }
 
 // printPlan writes the present and the planned replicas of each partition.
@@ -340,6 +366,7 @@ func cancelReassignments(cmd *cobra.Command, c *client.Client, names []string) e
 			}
 		}
 	}
+	removePlannerMoves(ctx, c, underWay)
 	if onlyThese(underWay, names) { // if other topics move, another command that is still running may have set the rate limit
 		if err := limitReassignments(ctx, c, client.Unset(throttledRate)); err != nil {
 			return err
@@ -351,6 +378,20 @@ func cancelReassignments(cmd *cobra.Command, c *client.Client, names []string) e
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "canceled the reassignment of %s: the old replicas stay\n", plural(int64(len(cancels)), "partition"))
 	return err
+}
+
+// removePlannerMoves removes the moves that the cluster has begun by itself from a list of reassignments. If the cluster
+// does not describe its moves, the list stays as it is.
+func removePlannerMoves(ctx context.Context, c *client.Client, underWay map[string][]client.PartitionInfo) {
+	b, err := c.Balance(ctx)
+	if err != nil {
+		return
+	}
+	for i := range b.Running {
+		if m := &b.Running[i]; m.Goal != wire.GoalClient && m.ToDir == "" {
+			underWay[m.Topic] = slices.DeleteFunc(underWay[m.Topic], func(p client.PartitionInfo) bool { return p.Partition == m.Partition })
+		}
+	}
 }
 
 // onlyThese reports whether all partitions that move belong to the named topics.
