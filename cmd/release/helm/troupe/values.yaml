@@ -1,5 +1,6 @@
-# Number of brokers. With three, the cluster survives the failure of any one broker. Before you lower this number, run "troupe
-# cluster remove-broker" for each broker that Kubernetes will stop: the ones with the highest pod index. Their volumes remain. If
+# Number of brokers. With three, the cluster survives the failure of any one broker. New brokers take their share of the
+# replicas by themselves if balance.mode is full, as in a new cluster. Before you lower this number, run "troupe cluster
+# remove-broker" for each broker that Kubernetes will stop: the ones with the highest pod index. Their volumes remain. If
 # you raise the number again, each of these pods sets its old logs aside, and joins as a new broker.
 replicaCount: 3
 
