@@ -39,7 +39,7 @@ func (m *model) waits() (waits []wait) {
 		if n.Draining || n.Gone && n.present.Replicas == 0 {
 			continue
 		}
-		if brokers++; !n.Usable && !n.stoppedByFullDisk() {
+		if brokers++; !n.Usable && !m.stoppedByFullDisk(n) {
 			down, gone = down+1, gone || n.Gone
 		}
 	}
@@ -56,9 +56,10 @@ func (m *model) waits() (waits []wait) {
 	return waits
 }
 
-// stoppedByFullDisk reports whether a broker runs, but may be unusable for lack of space. That is no outage: moves are the remedy.
-func (n *node) stoppedByFullDisk() bool {
-	return n.reported && !n.Gone && slices.ContainsFunc(n.Disks, func(d Disk) bool { return d.SizeBytes-d.FreeBytes > percent(d.SizeBytes, brimPercent) })
+// stoppedByFullDisk reports whether an unusable broker still reports, and lacks space. That is no outage: moves are the remedy.
+func (m *model) stoppedByFullDisk(n *node) bool {
+	runs := n.reported && !n.Gone && !n.ReportedAt.Before(m.planner.seen[n.ID].since)
+	return runs && slices.ContainsFunc(n.Disks, func(d Disk) bool { return d.SizeBytes-d.FreeBytes > percent(d.SizeBytes, brimPercent) })
 }
 
 // unsettled returns the reason why the brokers are not steady, if there is one. This wait makes a rolling restart move nothing.

@@ -1,6 +1,7 @@
 package balance
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -38,9 +39,11 @@ type Planner struct {
 	mutant    Mutant
 }
 
-// sighting says since when a broker has been usable in one incarnation.
+// sighting says since when a broker has been usable, or not usable, in one incarnation and with about one capacity.
 type sighting struct {
 	incarnation wire.Incarnation
+	usable      bool
+	capacity    int64 // bytes; 0 until the first report
 	since       time.Time
 }
 
@@ -107,12 +110,16 @@ func (p *Planner) observe(c *Cluster, now time.Time) {
 	seen := make(map[wire.BrokerID]sighting, len(c.Brokers))
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
-		if !b.Usable {
-			continue
+		var capacity int64
+		for _, d := range b.Disks {
+			capacity += d.SizeBytes
 		}
 		s, ok := p.seen[b.ID]
-		if !ok || s.incarnation != b.Incarnation {
-			s = sighting{b.Incarnation, now}
+		s.capacity = cmp.Or(s.capacity, capacity)
+		// An operator enlarges the disks of one broker after the other. Shares that followed each step would move replicas back and forth.
+		resized := capacity > 0 && max(capacity-s.capacity, s.capacity-capacity) > s.capacity/10
+		if !ok || s.incarnation != b.Incarnation || s.usable != b.Usable || resized {
+			s = sighting{b.Incarnation, b.Usable, capacity, now}
 		}
 		seen[b.ID] = s
 	}

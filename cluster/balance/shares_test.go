@@ -149,6 +149,7 @@ func TestSharesWaitUntilAllBrokersAreSteady(t *testing.T) {
 		words   string
 	}{
 		"restart between two rounds": {func(w *world) { w.start(2) }, "broker 2 steady"},
+		"larger disk":                {func(w *world) { w.broker(3).Disks[0].SizeBytes *= 2 }, "broker 3 steady"},
 		"broker down":                {func(w *world) { w.stop(2, false) }, "broker 2 is down"},
 		"old report":                 {func(w *world) { w.silent[3], w.broker(3).ReportedAt = true, w.now.Add(-reportLifetime) }, "broker 3 has not reported"},
 		"lagging replica":            {func(w *world) { w.Topics[0].Partitions[0].ISR = 3 }, "topic0-0 on broker 3 is not in sync"},

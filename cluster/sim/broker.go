@@ -163,8 +163,8 @@ func (p *process) apply(partition int) {
 		}
 		return
 	}
-	if dir, _ := p.image.Directory(p.machine.w.topic, int32(partition), p.machine.id); r == nil && dir != p.machine.directoryID() {
-		return // the replica was on a disk that has been replaced
+	if dir, _ := p.image.Directory(p.machine.w.topic, int32(partition), p.machine.id); r == nil && !p.machine.has(dir) {
+		return // the replica was on a disk that has been replaced or lost
 	}
 	p.refill(partition, &state)
 	if r = p.replicas[partition]; r == nil {

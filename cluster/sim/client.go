@@ -41,7 +41,11 @@ func (p *producer) idempotent() bool { return p.id >= 0 }
 
 // scheduleNext sends the next batch after a random time.
 func (p *producer) scheduleNext() {
-	p.w.At(p.w.Between(5*time.Millisecond, 120*time.Millisecond), nil, func() {
+	longest := 120 * time.Millisecond
+	if p.w.balancer != nil {
+		longest = time.Second // such a world has many producers, and runs for a long time
+	}
+	p.w.At(p.w.Between(5*time.Millisecond, longest), nil, func() {
 		if p.w.producersStopped() {
 			return
 		}

@@ -150,6 +150,9 @@ func (c *controller) commit() {
 		}
 		c.publish(m.process)
 	}
+	if b := c.w.balancer; b != nil {
+		b.committed(before, d.img)
+	}
 	d.reply()
 }
 
@@ -223,6 +226,9 @@ func (c *controller) takeOver() {
 	c.up, c.startedAt = true, c.now()
 	c.live.Begin(c.committed(), c.now())
 	c.w.note(nil, "another controller takes over")
+	if b := c.w.balancer; b != nil {
+		b.takeOver()
+	}
 }
 
 // partition returns the committed state of a partition.

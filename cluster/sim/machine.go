@@ -144,9 +144,20 @@ func (m *machine) registration() metadata.RegisterBroker {
 		MetadataVersion: metadata.LatestMetadataVersion,
 	}
 	m.reportDisk(&r)
+	if b := m.w.balancer; b != nil {
+		r.Rack, r.Directories = b.rack(m.id), b.directories(m)
+	}
 	return r
 }
 
 func (m *machine) directoryID() metadata.DirectoryID {
 	return metadata.DirectoryID(fmt.Sprintf("directory-%d-%d", m.id, m.directory))
+}
+
+// has reports whether a log directory is on a disk of the machine.
+func (m *machine) has(dir metadata.DirectoryID) bool {
+	if b := m.w.balancer; b != nil {
+		return slices.Contains(b.directories(m), dir)
+	}
+	return dir == m.directoryID()
 }

@@ -37,6 +37,10 @@ func (c *controller) mutateDecision(cmd metadata.Command, d *metadata.Decision) 
 		if cmd, ok := cmd.(metadata.RegisterBroker); ok {
 			c.keepInELR(cmd.ID, d.Records)
 		}
+	case TakeoverKeepsMove, CancelIsForgotten:
+		if cmd, ok := cmd.(metadata.AlterReassignments); ok {
+			c.mutateTakeover(cmd, d)
+		}
 	case LeaderlessEmptiesELR:
 		eachChange(d.Records, func(p *metadata.PartitionChange) {
 			if p.Leader == wire.NoBroker && p.ISR != 0 {

@@ -10,6 +10,8 @@ import (
 type Profile struct {
 	Brokers, Partitions, Replicas, MinISR, Producers int
 
+	Joining int // brokers among Brokers that have not started when the topic is created
+
 	Replicated bool // durability=replicated
 	Unclean    bool // unclean.leader.election.enable
 

@@ -68,6 +68,9 @@ func (r *replicaActor) sendAppend(to wire.BrokerID) bool {
 	if acknowledged, sent := r.leader.Unacknowledged(to); !due || sent-acknowledged >= wire.Offset(r.w.profile.Window) {
 		return false
 	}
+	if b := r.w.balancer; b != nil && b.copying(to, r.partition) {
+		return false
+	}
 	c := &r.log.cache
 	i := c.index(from)
 	count := 1 + r.w.Random.IntN(3)

@@ -24,6 +24,8 @@ type World struct {
 	producers  []*producer
 	stats      Stats
 
+	balancer *balancer // nil unless the world simulates the planner; see balancing.go
+
 	inquiries uint64 // number of inquiries so far, and id of the newest one; see inquiry.go
 }
 
@@ -102,14 +104,18 @@ func (w *World) create() {
 			a.links[b.id], b.links[a.id] = l, l
 		}
 	}
-	for _, m := range w.machines {
+	founders := w.machines[:len(w.machines)-w.profile.Joining]
+	for _, m := range w.machines[len(founders):] {
+		m.keptDown = true
+	}
+	for _, m := range founders {
 		w.controller.createBroker(m)
 	}
 	w.topic = w.controller.createTopic(w.profile)
 	for range w.profile.Partitions {
 		w.truths = append(w.truths, newTruth(w))
 	}
-	for _, m := range w.machines {
+	for _, m := range founders {
 		m.start(true)
 	}
 	for i := range w.profile.Producers {
