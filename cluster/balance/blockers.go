@@ -201,7 +201,8 @@ func (m *model) describe(c cause) string {
 	what := m.listPartitions(m.obstacles.partitions[c], !c.kind.Alarming())
 	switch c.kind {
 	case BlockedByStall:
-		return fmt.Sprintf("the copy of %s to broker %d has made no progress for ten minutes: check this broker, its disks and the throttles", what, c.broker.ID)
+		return fmt.Sprintf("the copy of %s to broker %d has made no progress for ten minutes: "+
+			"check this broker, its disks and the throttles", what, c.broker.ID)
 	case LosesRack:
 		return fmt.Sprintf("without broker %d, %s would be in fewer racks", c.broker.ID, what)
 	case BlockedByLeader:

@@ -118,7 +118,7 @@ func drawBalancingProfile(random *rand.Rand, focus Mutant) BalancingProfile {
 	if seldom() { // the only complete replica may be the leader, so nothing is lost for ever
 		p.Replicas, p.MinISR, p.Death, p.DiskLoss = 2, 1, false, false
 	}
-	if random.IntN(16) == 0 {
+	if random.IntN(32) == 0 {
 		steady(&p)
 	}
 	BalancingMutants.Focus(focus, &p)
@@ -128,7 +128,7 @@ func drawBalancingProfile(random *rand.Rand, focus Mutant) BalancingProfile {
 // steady makes an even cluster whose brokers restart. It has so many partitions that a move could lower a distance of 5 %.
 func steady(p *BalancingProfile) {
 	*p = BalancingProfile{Profile: withoutFaults(&p.Profile), Racks: 1, Disks: 1, Late: p.Late, Steady: true}
-	p.Partitions, p.Replicas, p.MinISR, p.Producers, p.FaultEvery = 36, 2, 1, 2, 10*time.Second
+	p.Partitions, p.Replicas, p.MinISR, p.Producers, p.FaultEvery = 72, 2, 1, 2, 10*time.Second
 	p.Shutdown, p.Failover = true, true
 }
 
