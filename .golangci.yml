@@ -36,6 +36,7 @@ linters:
           files:
             - "**/cluster/replica/*.go"
             - "**/cluster/metadata/*.go"
+            - "**/cluster/balance/*.go"
             - "**/cluster/group/*.go"
             - "**/cluster/txn/*.go"
             - "!$test"

@@ -69,6 +69,7 @@ var mayImport = map[string][]string{
 	"cluster/sim/groups":              {"wire", "wire/rights/rightstest", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/shares":              {"wire", "cluster/share", "cluster/sim/play"},
+	"cluster/sim/balancing":           {},
 	"cluster/sim/play":                {},
 	"cluster/sim/playtest":            {"cluster/sim/play"},
 
