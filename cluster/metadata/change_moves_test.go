@@ -95,6 +95,16 @@ func TestMoveStaysInTheTableUntilItsReplicaIsInSync(t *testing.T) {
 	c.expectRate(id, 0)
 }
 
+func TestEventOfLeaderThatHasMovedBlamesNoSlowReplica(t *testing.T) {
+	c := newCluster(t, 4)
+	id := c.unpinned()
+	c.do(c.plan(id, balance.Shares, 1, 4))
+	c.decide(c.proposal(id, 1, 2, 3, 4))
+	if all := c.img.Events(); len(all) != 3 || all[1].Kind != wire.EventLeaders || !strings.Contains(all[1].Why, "have moved") {
+		t.Errorf("events = %+v, want the controller, a leader that has moved, and the end of the move", all)
+	}
+}
+
 func TestControllerRefusesPlanThatIsOutOfDate(t *testing.T) {
 	for name, meanwhile := range map[string]func(c *cluster, id wire.TopicID){
 		"partition has changed": func(c *cluster, id wire.TopicID) { c.mustJoin(id, 1, 2) },

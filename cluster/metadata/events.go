@@ -114,6 +114,7 @@ func (n *noting) partitions(changes []PartitionChange) {
 	var all wire.Event     // totals of the log entry; all.Partitions counts the replicas that leave an ISR
 	var moved []wire.Event // replicas that leave or join an ISR
 	_, proposed := n.command.(AlterPartitions)
+	whyLeaders := n.why(wire.NoBroker)
 	for i := range changes {
 		c := &changes[i]
 		t := n.img.topic(c.Topic)
@@ -143,6 +144,9 @@ func (n *noting) partitions(changes []PartitionChange) {
 		default:
 			all.Elected++
 		}
+		if c.Replicas != nil && before.leader != noLeader && !slices.Contains(c.Replicas, before.leaderID()) {
+			whyLeaders = "the replicas that led them have moved to other brokers"
+		}
 		if c.Unclean {
 			all.Unclean++
 		}
@@ -156,7 +160,7 @@ func (n *noting) partitions(changes []PartitionChange) {
 		return
 	}
 	if all.Elected+all.Offline > 0 {
-		all.Kind, all.Time, all.Last, all.Broker, all.Why, all.Partitions = wire.EventLeaders, n.now, n.now, wire.NoBroker, n.why(wire.NoBroker), 0
+		all.Kind, all.Time, all.Last, all.Broker, all.Why, all.Partitions = wire.EventLeaders, n.now, n.now, wire.NoBroker, whyLeaders, 0
 		n.events = append(n.events, all)
 	}
 	for _, e := range moved {
