@@ -19,7 +19,9 @@ func (b *Broker) Balance(ctx context.Context, req wire.BalanceRequest) (wire.Bal
 		return wire.Balance{}, err
 	}
 	image := b.sys.Image.Load()
-	status.Brokers = slices.Clone(status.Brokers) // several callers share the list
+	// The balancer gives the same lists to several callers, and a listener may filter them for its client.
+	status.Brokers, status.Running, status.Next = slices.Clone(status.Brokers), slices.Clone(status.Running), slices.Clone(status.Next)
+	status.Blockers, status.Pinned = slices.Clone(status.Blockers), slices.Clone(status.Pinned)
 	for i := range status.Brokers {
 		share := &status.Brokers[i]
 		share.Standing = wire.BrokerFenced // a broker that this one does not know yet is still starting

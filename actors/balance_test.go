@@ -209,19 +209,30 @@ func TestControllerDrainsAndRemovesBrokerAfterOneRequest(t *testing.T) {
 		if r, _ := asked.sys.Image.Load().Registration(5); err != nil || len(dry.Next) != replicas || r.Draining {
 			t.Fatalf("dry run = %+v, %v, draining = %t; want %d moves, and no change", dry, err, r.Draining, replicas)
 		}
+		cl.net.lose(func(_ wire.BrokerID, message any) bool { // so the first moves are still running when the controller fails
+			_, records := message.(*wire.Append)
+			return records
+		})
 		const rate = 20_000
 		if removal, err := asked.RemoveBroker(t.Context(), wire.RemoveBroker{Broker: 5, Rate: rate}); err != nil || !removal.Automatic {
 			t.Fatalf("removal = %+v, %v; want the controller to continue it", removal, err)
 		}
 		var sum int64
-		for _, m := range asked.awaitBalance("replicas move", func(s *wire.Balance) bool { return len(s.Running)+len(s.Next) > 0 }).Running {
+		moving := func(s *wire.Balance) bool { return len(s.Running) > 0 }
+		running := asked.awaitBalance("replicas move", moving).Running
+		for _, m := range running {
 			sum += m.Rate
 		}
-		if sum > rate {
-			t.Errorf("sum of the rates of the moves = %d, want at most %d", sum, rate)
+		if sum <= 0 || sum > rate {
+			t.Errorf("sum of the rates of the moves = %d, want 1 to %d", sum, rate)
 		}
 		controller := asked.View().Controller()
 		cl.kill(controller)
+		continued := asked.awaitBalance("the next controller knows the moves", moving).Running
+		if got, want := continued[0], running[0]; got.Partition != want.Partition || got.Goal != wire.GoalDrain || got.Rate != want.Rate {
+			t.Errorf("first move under the next controller = %+v, want %+v", got, want)
+		}
+		cl.net.lose(nil)
 		cl.start(controller)
 		asked.awaitBalance("the broker is empty", func(*wire.Balance) bool { return cl.replicasOn(5) == 0 })
 		asked.awaitBalance("the broker is removed", func(s *wire.Balance) bool { return len(s.Brokers) == 4 })
@@ -348,10 +359,10 @@ func TestBrokerOfReleasedVersionIsNotAskedAndCanBeRemoved(t *testing.T) {
 		if _, err := cl.any().client.Ask(t.Context(), setMetadataVersion(released)); err != nil {
 			t.Fatal(err)
 		}
-		var disturbed atomic.Bool
+		var askedForSizes [5]atomic.Bool // by broker id
 		cl.net.lose(func(to wire.BrokerID, message any) bool {
-			if m, is := message.(*wire.Forward); is && to == 4 && m.Request == wire.KindSizeReport {
-				disturbed.Store(true)
+			if m, is := message.(*wire.Forward); is && m.Request == wire.KindSizeReport {
+				askedForSizes[to].Store(true)
 			}
 			return false
 		})
@@ -375,8 +386,8 @@ func TestBrokerOfReleasedVersionIsNotAskedAndCanBeRemoved(t *testing.T) {
 			}
 			return removal.Done
 		})
-		if disturbed.Load() {
-			t.Error("the controller has asked the released broker for its sizes, want no request that it does not know")
+		if upgraded, old := askedForSizes[3].Load(), askedForSizes[4].Load(); !upgraded || old {
+			t.Errorf("request for sizes to an upgraded broker = %t, to the released one = %t; want true, false", upgraded, old)
 		}
 	})
 }

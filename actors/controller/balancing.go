@@ -143,8 +143,8 @@ func (b *Balancing) Blockers() []string {
 	return nil
 }
 
-// Status asks the controller how evenly the brokers are loaded, and what moves. The answer takes into account all changes that the
-// controller had applied when it got the request. The caller sets the Standing of the brokers.
+// Status asks the controller how evenly the brokers are loaded, and what moves. The answer takes into account all changes in this
+// broker's image. The caller sets the Standing of the brokers.
 func (b *Balancing) Status(ctx context.Context, q *wire.BalanceRequest) (status wire.Balance, err error) {
 	for began := b.Sys.Now(); ; {
 		image := b.Sys.Image.Load()
@@ -157,9 +157,13 @@ func (b *Balancing) Status(ctx context.Context, q *wire.BalanceRequest) (status 
 			return status, wire.Errorf(wire.UnsupportedVersion,
 				"broker %d is the controller, and its version of Troupe cannot balance the cluster: upgrade it", controller.ID)
 		default:
-			err = b.Sys.Forwards.Call(ctx, system.Peer{Broker: controller.ID, Incarnation: controller.Incarnation}, wire.KindBalance, q, &status)
+			// The controller's broker can publish an image later than this one. The answer must not lack what this broker shows.
+			to := system.Peer{Broker: controller.ID, Incarnation: controller.Incarnation}
+			if err = b.Sys.Forwards.Call(ctx, to, wire.KindAwaitImage, &wire.AwaitImage{Index: image.Index()}, new(wire.Empty)); err == nil {
+				err = b.Sys.Forwards.Call(ctx, to, wire.KindBalance, q, &status)
+			}
 		}
-		if !errors.Is(err, wire.NotController) && !errors.Is(err, wire.LeaderNotAvailable) {
+		if !errors.Is(err, wire.NotController) && !errors.Is(err, wire.LeaderNotAvailable) && !errors.Is(err, wire.BrokerNotAvailable) {
 			return status, err
 		}
 		if b.Sys.Now().Sub(began) >= statusPatience || !b.Sys.Pause(ctx, statusPause) {

@@ -17,7 +17,8 @@ func (r *Round) Status() wire.Balance {
 		s.Next = append(s.Next, in.diskMove(&m, wire.GoalRoom))
 	}
 	s.Next, s.NextLeftOut = shortened(s.Next, s.NextLeftOut)
-	s.Even = plan.Even && len(s.Running) == 0
+	starting := slices.ContainsFunc(in.Brokers, func(b balance.Broker) bool { return !b.Gone && !b.Draining && b.ReportedAt.IsZero() })
+	s.Even = plan.Even && !starting && len(s.Running) == 0
 	return s
 }
 

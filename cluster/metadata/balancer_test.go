@@ -175,6 +175,22 @@ func TestInputAndStatusHaveSizesFromReports(t *testing.T) {
 	}
 }
 
+func TestClusterIsNotEvenWhileNewBrokerIsStarting(t *testing.T) {
+	c, b := newCluster(t, 3), new(Balancer)
+	for id := range wire.BrokerID(3) {
+		b.Report(id+1, 1, new(wire.SizeReport), c.env.Now)
+	}
+	if status := b.Round(c.img, c.env.Now).Status(); !status.Even {
+		t.Fatalf("status of an empty cluster = %+v, want it even", status)
+	}
+	starting := registration(4, 1)
+	starting.Fenced = true
+	c.do(starting)
+	if status := b.Round(c.img, c.env.Now).Status(); status.Even {
+		t.Errorf("status with a broker that has not reported = %+v, want it uneven", status)
+	}
+}
+
 func TestPauseDoesNotLastLongerIfClockOfEarlierControllerWasAhead(t *testing.T) {
 	c, b := newCluster(t, 3), new(Balancer)
 	c.unpinned()
