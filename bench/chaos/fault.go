@@ -30,6 +30,7 @@ type Kind struct {
 	loses  bool // whether a broker loses data that the other replicas must still have
 	silent bool // whether the broker may not notice that it has lost data
 	single bool // whether all other brokers must keep running, because only they remember what the broker has lost
+	placed bool // whether the fault relies on replicas that stay where they are, or on brokers that only the plan ends
 	// lacks returns why a run cannot have this fault, or "" if it can. The field is nil if every run can have the fault.
 	lacks func(cfg *Config) string
 	// inject injects the fault and ends it. When inject returns, every process runs again.
@@ -90,22 +91,22 @@ func Kinds() []*Kind {
 		{Name: FaultBlackout, Help: "power cut of all brokers at the same time", hits: allBrokers, lacks: lacksSyncs, inject: cutAllPower},
 		{
 			Name: "flip", Help: "bits of a segment change while its broker is down",
-			hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: flipBits,
+			hits: oneBroker, intact: true, loses: true, placed: true, lacks: lacksCopies, inject: flipBits,
 		},
 		{
 			Name: "tear", Help: "the end of a segment is lost while its broker is down",
-			hits: oneBroker, intact: true, loses: true, silent: true, lacks: lacksCopies, inject: tearTail,
+			hits: oneBroker, intact: true, loses: true, silent: true, placed: true, lacks: lacksCopies, inject: tearTail,
 		},
 		{Name: "wipe", Help: "a broker loses its whole directory", hits: oneBroker, intact: true, loses: true, lacks: lacksCopies, inject: wipe},
 		{
 			Name: "restore", Help: "the directory of a broker is replaced by an older copy", hits: oneBroker,
-			intact: true, loses: true, single: true, lacks: lacksNewBrokers, inject: restoreDisk,
+			intact: true, loses: true, single: true, placed: true, lacks: lacksNewBrokers, inject: restoreDisk,
 		},
 		{Name: "clock", Help: "a broker restarts with a clock that is up to an hour wrong", hits: oneBroker, lacks: lacksProcesses, inject: changeClock},
 
 		{Name: "topic", Help: "a topic is deleted and created again", inject: recreateTopic},
-		{Name: "move", Help: "a replica is removed and added again", lacks: lacksCopies, inject: moveReplicas},
-		{Name: "broker", Help: "a broker joins the cluster, gets a replica, and is removed", lacks: lacksProcesses, inject: addBroker},
+		{Name: "move", Help: "a replica is removed and added again", placed: true, lacks: lacksCopies, inject: moveReplicas},
+		{Name: "broker", Help: "a broker joins the cluster, gets a replica, and is removed", placed: true, lacks: lacksProcesses, inject: addBroker},
 		{Name: FaultUpgrade, Help: "a broker of an older version restarts with this one", hits: oneBroker, lacks: lacksOldBinary, inject: upgrade},
 	}
 }
@@ -123,6 +124,10 @@ var Faults = func() (names []string) {
 func Available(cfg *Config) (kinds []*Kind, left map[string]string) {
 	left = make(map[string]string)
 	for _, k := range Kinds() {
+		if k.placed && cfg.Balance {
+			left[k.Name] = "with --balance, replicas move and brokers end at any time"
+			continue
+		}
 		if k.lacks != nil {
 			if why := k.lacks(cfg); why != "" {
 				left[k.Name] = why

@@ -25,6 +25,13 @@ const changeWithin = 60 * time.Second
 func until(ctx context.Context, what string, step func(ctx context.Context) (done bool, err error)) error {
 	ctx, cancel := testbed.Within(ctx, changeWithin)
 	defer cancel()
+	return persist(ctx, fmt.Sprintf("%s: not done after %s", what, changeWithin), step)
+}
+
+// persist repeats a step until the step returns true. If ctx ends first, the error begins with the text "otherwise", and has
+// the error of the last complete step.
+func persist(ctx context.Context, otherwise string, step func(ctx context.Context) (done bool, err error)) error {
+	var last error
 	for {
 		asked, cancel := context.WithTimeout(ctx, 5*time.Second)
 		done, err := step(asked)
@@ -32,8 +39,11 @@ func until(ctx context.Context, what string, step func(ctx context.Context) (don
 		if done {
 			return nil
 		}
+		if ctx.Err() == nil {
+			last = err
+		}
 		if sleepErr := testbed.Sleep(ctx, observeEvery); sleepErr != nil {
-			return fmt.Errorf("%s: not done after %s: %w", what, changeWithin, errors.Join(sleepErr, err))
+			return fmt.Errorf("%s: %w", otherwise, errors.Join(sleepErr, last))
 		}
 	}
 }

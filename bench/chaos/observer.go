@@ -49,6 +49,7 @@ type Observer struct {
 	controller int32
 	partitions []testbed.PartitionView // newest reported state; the ISR is the one that a leader reported last
 	changes    []Change
+	enough     int // see AllowMoves
 }
 
 type said struct {
@@ -199,8 +200,24 @@ func (o *Observer) Whole(since time.Time) bool {
 	defer o.mu.Unlock()
 	now := time.Now()
 	return !slices.ContainsFunc(o.said, func(s said) bool {
-		return s.view == nil || s.at.Before(since) || now.Sub(s.at) > fresh || !s.view.Whole(len(o.members))
+		return s.view == nil || s.at.Before(since) || now.Sub(s.at) > fresh || !o.whole(s.view)
 	})
+}
+
+// AllowMoves changes what Whole requires while other brokers come and go: the members are listed, and each partition has a
+// leader and the given number of replicas in sync. The number 0 restores the normal requirements.
+func (o *Observer) AllowMoves(inSync int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.enough = inSync
+}
+
+func (o *Observer) whole(v *testbed.View) bool {
+	if o.enough == 0 {
+		return v.Whole(len(o.members))
+	}
+	return len(v.Partitions) > 0 && !slices.ContainsFunc(o.ids, func(id int32) bool { return !slices.Contains(v.Brokers, id) }) &&
+		!slices.ContainsFunc(v.Partitions, func(p testbed.PartitionView) bool { return p.Leader < 0 || len(p.ISR) < o.enough })
 }
 
 // AwaitWhole waits until all replicas are in sync. It returns an error if that takes longer than limit.
@@ -229,7 +246,7 @@ func (o *Observer) missing() string {
 		switch {
 		case s.view == nil || now.Sub(s.at) > fresh:
 			return fmt.Sprintf("broker %d does not answer", id)
-		case len(s.view.Brokers) != len(o.members):
+		case len(s.view.Brokers) < len(o.members) || len(s.view.Brokers) > len(o.members) && o.enough == 0:
 			return fmt.Sprintf("broker %d lists only brokers %v", id, s.view.Brokers)
 		case len(s.view.Partitions) == 0:
 			return fmt.Sprintf("broker %d does not know topic %s", id, o.topic)

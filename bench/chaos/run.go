@@ -38,6 +38,7 @@ type Config struct {
 	Faults      []string      // names of the kinds of faults to choose from
 	Aims        []string      // names of Aims to choose from: an Aim says which broker a fault hits, and when
 	Every       time.Duration // if set, a fault begins at each multiple of this duration, and the kinds in Faults are used in turn
+	Balance     bool          // whether further brokers join and are removed during the faults, so that the controller moves replicas
 	UpgradeFrom string        // program of an older version, with which the brokers start; "": they start with Binary
 	Running     Running       // a running cluster of Troupe; without addresses, the run starts its own brokers
 	External    External      // a running cluster of any Kafka-compatible brokers; without External.Command, the run starts its own brokers
@@ -80,6 +81,8 @@ func (c *Config) Validate() error {
 		}
 	}
 	switch {
+	case c.Balance && (lacksCopies(c) != "" || c.UpgradeFrom != ""):
+		return errors.New("--balance needs at least three brokers of this version, which the run starts itself")
 	case c.Brokers < 1, c.Partitions < 1, c.Rate < 1, c.Size < 0, c.Orders < 0:
 		return fmt.Errorf("brokers %d, partitions %d and rate %d must be at least 1, and size %d and orders %d at least 0",
 			c.Brokers, c.Partitions, c.Rate, c.Size, c.Orders)
@@ -112,9 +115,11 @@ const (
 // run has the state of a chaos run.
 type run struct {
 	*Stage
-	cfg     *Config
-	plan    *Plan
-	nemesis *nemesis
+	cfg       *Config
+	plan      *Plan
+	nemesis   *nemesis
+	balancing *balancing // nil without Config.Balance
+	eventMu   sync.Mutex // held during a call of Config.OnEvent
 }
 
 // Run injects faults for a while and checks the records. Violations are in the result; an error means that the run could not be completed.
@@ -129,6 +134,12 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		r.event("%s", text)
 	}
 	started := r.Now()
+	if cfg.Balance {
+		if r.balancing, err = r.startBalancing(ctx); err != nil {
+			return nil, err
+		}
+		defer r.balancing.close()
+	}
 	if err := r.storm(ctx); err != nil {
 		return nil, err
 	}
@@ -136,6 +147,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, err
 	}
 	r.Loaded = r.Now() - started
+	if cfg.Balance {
+		r.balancing.finish(ctx)
+	}
 	if err := r.Finish(ctx, r.event); err != nil {
 		return nil, err
 	}
@@ -250,7 +264,13 @@ func writeToken(file string) (token string, err error) {
 	return token, os.WriteFile(file, []byte(token+"\n"), 0o600)
 }
 
-func (r *run) event(format string, args ...any) { r.cfg.OnEvent(r.Now(), fmt.Sprintf(format, args...)) }
+func (r *run) event(format string, args ...any) { r.eventAt(r.Now(), fmt.Sprintf(format, args...)) }
+
+func (r *run) eventAt(at time.Duration, text string) {
+	r.eventMu.Lock()
+	defer r.eventMu.Unlock()
+	r.cfg.OnEvent(at, text)
+}
 
 // storm injects one round of faults after the other, for the configured duration. If a broker does not restart, storm reports a
 // violation and injects no more faults.
@@ -270,6 +290,9 @@ func (r *run) storm(ctx context.Context) error {
 			if at-opened >= r.cfg.Duration || testbed.Sleep(storm, at-r.Now()) != nil {
 				return ctx.Err()
 			}
+		}
+		if r.balancing != nil {
+			r.balancing.awaitMove(storm)
 		}
 		faults, err := r.strike(ctx, round)
 		if err != nil {
@@ -298,7 +321,7 @@ func (r *run) conclude(faults []*Fault) {
 	for _, f := range faults {
 		r.judge(f)
 		r.Recorder.Fault((*history.Fault)(f))
-		r.cfg.OnEvent(f.Begun, f.String())
+		r.eventAt(f.Begun, f.String())
 	}
 }
 

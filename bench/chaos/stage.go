@@ -134,6 +134,16 @@ func (s *Stage) Close() {
 	_ = s.Recorder.Close() // after Finish, the file is closed already; otherwise it is incomplete anyway
 }
 
+// AddBroker starts another broker, which stays until the end. It replaces the Observer by one that also asks this broker.
+func (s *Stage) AddBroker(ctx context.Context) error {
+	if err := s.Cluster.Add(ctx); err != nil {
+		return err
+	}
+	s.Observer.Stop()
+	s.Observer = Observe(ctx, s.Cluster, s.cfg.Load.Topic, s.begun)
+	return nil
+}
+
 // Now returns the time since Open. All times of a Stage, its Load and its Observer are durations since Open.
 func (s *Stage) Now() time.Duration { return time.Since(s.begun) }
 

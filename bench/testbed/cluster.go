@@ -128,6 +128,19 @@ func (c *Cluster) Spare() (*Member, error) {
 	return m, nil
 }
 
+// Add starts a new broker, and makes it a member. No other goroutine may read Cluster.Members meanwhile.
+func (c *Cluster) Add(ctx context.Context) error {
+	m, err := c.Spare()
+	if err != nil {
+		return err
+	}
+	if err := m.Start(ctx); err != nil {
+		return err
+	}
+	c.Members = append(c.Members, m)
+	return nil
+}
+
 // Discard kills a broker and removes its data.
 func (m *Member) Discard() error {
 	m.listenAt(m.Kafka()) // closes the client that View uses
@@ -232,6 +245,9 @@ func (m *Member) others() []string {
 // UseBinary sets the program for the next starts, as in an upgrade. "" stands for ClusterConfig.Binary.
 func (m *Member) UseBinary(path string) { m.binary = path }
 
+// SetRack sets the rack for the next starts.
+func (m *Member) SetRack(rack string) { m.rack = rack }
+
 // HasOwnBinary reports whether the next start uses another program than ClusterConfig.Binary.
 func (m *Member) HasOwnBinary() bool { return m.binary != "" }
 
@@ -257,6 +273,9 @@ func (m *Member) Admin() string { return m.admin }
 
 // Data returns the data directory.
 func (m *Member) Data() string { return m.data }
+
+// LogFile returns the file with all that the broker's processes have logged.
+func (m *Member) LogFile() string { return m.log }
 
 // Process returns the newest process, or nil before the first start.
 func (m *Member) Process() *Process {

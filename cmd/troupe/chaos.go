@@ -44,6 +44,9 @@ The verdict is valid, invalid or unknown; the exit code is 0, 1 or 3. The verdic
 little. On average, a valid run has at least one fault with a visible effect every 10 s, and at least 100
 acknowledged records per second.
 
+With --balance, further brokers join and are removed again during the faults, and some of them are killed. The
+controller must give each of them replicas, and drain it. The faults wait a moment for a move that they can hit.
+
 With --cluster, chaos tests a running cluster of Troupe whose brokers have the flag --chaos-token-file. With this token,
 chaos can end actors, and disturb links and disks. Use a cluster that nobody needs.
 
@@ -61,6 +64,7 @@ The same seed gives the same plan, but not exactly the same run.`,
   troupe chaos --duration 10m --seed 42
   troupe chaos --faults kill,all --json | jq .verdict
   troupe chaos --faults kill --aim leader,commit
+  troupe chaos --balance --duration 5m
   troupe chaos --cluster host1:9644,host2:9644,host3:9644 --chaos-token-file token
   troupe chaos --external "./inject.sh" --bootstrap host1:9092,host2:9092 --nodes 3`,
 		GroupID:     groupInspect,
@@ -78,6 +82,7 @@ The same seed gives the same plan, but not exactly the same run.`,
 	set.StringVar(&f.tokenFile, "chaos-token-file", "", "`file` with the chaos token of the brokers, for --cluster")
 	externalFlags(set, &f.cfg.External)
 	set.IntVar(&f.cfg.Brokers, "brokers", f.cfg.Brokers, "number of brokers")
+	set.BoolVar(&f.cfg.Balance, "balance", false, "add and remove brokers during the faults, while the cluster balances itself")
 	set.StringVar(&f.progress, "resume", "", "`file` with the progress of a run; after an interruption, the same command continues it")
 	set.BoolVar(&f.keep, "keep", false, "keep the directories, also if the verdict is valid")
 	set.BoolVar(&f.asJSON, "json", false, "write JSON instead of a table; the timeline goes to stderr")
