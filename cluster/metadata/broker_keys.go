@@ -292,12 +292,14 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Name: keyLeaderRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		// Kafka: throttles only the replicas that are listed in a topic's leader.replication.throttled.replicas.
 		Doc: "The largest number of bytes per second that a broker sends, in total, to replicas that are not in sync. It applies to the " +
-			"replicas that reassignments are adding, and to the partitions in leader.replication.throttled.replicas.",
+			"replicas that reassignments are adding, and to the partitions in leader.replication.throttled.replicas. " +
+			"What producers write meanwhile is sent in addition.",
 	},
 	{
 		Name: keyFollowerRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		Doc: "The largest number of bytes per second that a broker receives from all leaders together, for its replicas that are in " +
-			"follower.replication.throttled.replicas and not in sync. The leaders enforce it, in equal shares. " +
+			"follower.replication.throttled.replicas and not in sync. What producers write meanwhile is received in addition. " +
+			"The leaders enforce the rate, in equal shares. " +
 			"So if you set it in the configuration file, give all brokers the same value.",
 	},
 	{
