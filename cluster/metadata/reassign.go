@@ -96,7 +96,7 @@ func (img *Image) removeReplicas(p *partition, removed ReplicaSet) {
 
 // completeReassignment completes a reassignment if all new replicas are in sync, and at least one in-sync replica stays.
 // Otherwise it returns false. While the leader's broker may be dead, completeReassignment removes no replicas. The replicas to remove
-// may be the only ones that can replace the leader.
+// may be the only ones that can replace the leader. It also waits while the removal would lose copies: see keepsCopies.
 func (img *Image) completeReassignment(r *rules, p *partition) bool {
 	leaderInDoubt := p.leader == noLeader || p.removing != 0 && r.leaderMayBeDead(p)
 	reassigning := p.adding|p.removing != 0
@@ -105,10 +105,21 @@ func (img *Image) completeReassignment(r *rules, p *partition) bool {
 	if leaderInDoubt || !reassigning || !addedInSync || !inSyncReplicaStays {
 		return false
 	}
+	if damaged := r.damaged(p); !p.keepsCopies(p.isr&^damaged) || !p.keepsCopies((p.isr|p.elr)&^damaged) {
+		return false
+	}
 	if p.removing != 0 {
 		img.removeReplicas(p, p.removing)
 	} else {
 		p.adding, p.assigned = 0, true
 	}
 	return true
+}
+
+// keepsCopies reports whether a set has all replicas of the target, or as many of them as it has of the original replicas. So a
+// reassignment to fewer replicas waits for a lagging replica that stays, and the replacement of a replica does not.
+//
+// Kafka: a reassignment to fewer replicas also waits if no replica that it removes is in the ISR or the ELR.
+func (p *partition) keepsCopies(set ReplicaSet) bool {
+	return (set &^ p.removing).size() >= min(len(p.replicas)-p.removing.size(), (set&^p.adding).size())
 }

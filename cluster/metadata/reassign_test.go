@@ -195,6 +195,59 @@ func TestReassignmentWaitsForAnInSyncReplicaThatStays(t *testing.T) {
 	c.expect(id, 0, want{2, [2]int32{4, 5}, ids{2}, nil})
 }
 
+func TestReassignmentToFewerReplicasKeepsCompleteOnesWhileTargetLags(t *testing.T) {
+	for name, tc := range map[string]struct {
+		isr    ids
+		minISR string
+		waits  bool
+	}{
+		"removed replica is in sync":      {ids{1, 3}, "2", true},
+		"staying replica is eligible":     {ids{1, 3}, "3", true},
+		"removed replica is eligible":     {ids{1}, "2", true},
+		"removed replica is not complete": {ids{1}, "1", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			id := c.assigned()
+			c.mustSet(topicT, "min.insync.replicas", tc.minISR)
+			c.mustJoin(id, 1, 3)
+			c.mustJoin(id, tc.isr...)
+			c.mustReassign(1, 2)
+			c.do(CompleteReassignments{})
+			if tc.waits {
+				c.expectReplicas(id, ids{1, 2, 3}, nil, ids{3})
+				c.mustJoin(id, append(tc.isr, 2)...)
+			}
+			c.expectReplicas(id, ids{1, 2}, nil, nil)
+		})
+	}
+}
+
+// The leader's proposal was on its way when the new replica found the damage.
+func TestReassignmentKeepsOldReplicaWhileNewOneIsDamaged(t *testing.T) {
+	c := newCluster(t, 2)
+	id := c.createOn("t", ids{1})
+	c.mustReassign(2)
+	proposal := c.proposal(id, 1, 2)
+	c.condition(id, 2, ReplicaDamaged)
+	c.do(proposal)
+	c.expectReplicas(id, ids{2, 1}, ids{2}, ids{1})
+	c.condition(id, 2, ReplicaRefilling)
+	c.do(c.proposal(id, 1, 2))
+	c.expectReplicas(id, ids{2}, nil, nil)
+}
+
+// Otherwise a partition with two dead brokers could never be repaired.
+func TestReplacementOfReplicaDoesNotWaitForAnotherThatLags(t *testing.T) {
+	c := newCluster(t, 4)
+	id := c.assigned()
+	c.mustSet(topicT, "min.insync.replicas", "3")
+	c.fence(true, 2, 3)
+	c.mustReassign(1, 2, 4)
+	c.mustJoin(id, 1, 4)
+	c.expectReplicas(id, ids{1, 2, 4}, nil, nil)
+}
+
 func TestInvalidReassignmentsAreRefused(t *testing.T) {
 	c := newCluster(t, 3)
 	id := c.assigned()
