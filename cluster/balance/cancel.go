@@ -114,10 +114,10 @@ func (m *model) cancelForRepairs() {
 	}
 }
 
-// cancel cancels a move, unless the new replica may be the only one with all records. It reports whether the move ends.
+// cancel cancels a move, unless the new replica is in sync, or may be the only one with all records. It reports whether the move ends.
 func (m *model) cancel(run *runningMove, reason string) bool {
 	p := m.partition(run.ref)
-	if p.Leader == wire.NoBroker || p.ISR&^p.Adding == 0 {
+	if p.Leader == wire.NoBroker || p.ISR&p.Adding != 0 {
 		return false
 	}
 	if !m.planned[run.ref] {

@@ -133,6 +133,15 @@ func TestMoveIsNotCanceledWhileOnlyNewReplicaIsInSync(t *testing.T) {
 	}
 }
 
+func TestMoveIsNotCanceledOnceNewReplicaIsInSync(t *testing.T) {
+	w := joinedWorld(t, 12, 10*gib)
+	p := w.partition(w.settled().Begin[0].TopicPartition)
+	p.ISR, w.broker(4).Draining = p.ISR|p.Adding, true
+	if w.round(); len(w.canceled) != slots-1 {
+		t.Errorf("canceled = %+v, want all moves but the first", w.canceled)
+	}
+}
+
 func TestRepairTakesSlotOfMoveForShares(t *testing.T) {
 	w := newWorld(t, "", "", "")
 	w.place(100*gib, slices.Repeat([][]wire.BrokerID{on(1)}, 12)...)

@@ -60,10 +60,11 @@ func (c ChangeMoves) Decide(img *Image, env Env) Decision {
 	return Decision{Records: append(partitionsChanged(changes), &table), Reply: len(changes)}
 }
 
-// cancelMove ends a move of the planner. It returns false if the partition has none, or if only the new replica is in sync.
+// cancelMove ends a move of the planner. It returns false if the partition has none, or if the new replica is in sync. That
+// replica may have acknowledged records, and may be the only one that can replace a silent leader.
 func (img *Image) cancelMove(t *topic, p *partition) bool {
 	m, own := img.balancing.moves.find(atMove(p.ref()))
-	return own && (m.From == m.To || img.cancelReassignment(t, p) == nil)
+	return own && p.member(m.To)&p.isr == 0 && (m.From == m.To || img.cancelReassignment(t, p) == nil)
 }
 
 // allows reports whether the state of a partition, the mode and the pins allow a move, and whether its reason still holds.

@@ -202,6 +202,24 @@ func TestPlannerCancelsOnlyItsOwnMoves(t *testing.T) {
 	c.expectReplicas(id, []wire.BrokerID{1, 2, 4, 3}, []wire.BrokerID{4}, []wire.BrokerID{3})
 }
 
+// The move waits only for a heartbeat of the leader. If the leader is dead, the new replica is the last one with all records.
+func TestMoveIsNotCanceledOnceItsReplicaIsInSync(t *testing.T) {
+	c := newCluster(t, 4)
+	id := c.unpinned()
+	c.mustSet(topicT, "min.insync.replicas", "1")
+	c.do(c.plan(id, balance.Shares, 3, 4))
+	c.mustJoin(id, 1)
+	c.silence(1)
+	c.mustJoin(id, 1, 4)
+	c.do(c.cancellation(id))
+	c.expectReplicas(id, ids{1, 2, 4, 3}, ids{4}, ids{3})
+	c.fence(true, 1)
+	c.do(CompleteReassignments{})
+	if p := c.partition(id, 0); p.Leader != 4 || !slices.Equal(p.Replicas, ids{1, 2, 4}) {
+		t.Errorf("partition after its leader was fenced = %+v, want leader 4 and replicas [1 2 4]", p)
+	}
+}
+
 func TestDeletedTopicLeavesNoMoveAndNoPin(t *testing.T) {
 	c := newCluster(t, 4)
 	id := c.createOn("t", []wire.BrokerID{1, 2, 3})
