@@ -11,7 +11,7 @@ import (
 // GrowInternalTopics adds replicas to internal topics that were created when the cluster had too few brokers for their
 // replication factor. Once all partitions of a topic have three replicas, the command sets min.insync.replicas, as for a topic
 // that is created with three replicas. The controller sends this command regularly. The reply is the number of
-// partitions that get more replicas.
+// partitions that the command reassigns.
 type GrowInternalTopics struct {
 	Factor int32 // replication factor; 0 for the configured replication factor of each topic
 }
@@ -30,6 +30,10 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 		factor := min(cmp.Or(int(c.Factor), int(brokerNumber(internalTopicKeys[name].factor, src))), MaxReplicas)
 		r := img.rulesOf(t, env, img.availability)
 		for p := range t.all {
+			if len(changes) < removalBatch && img.abandonGoneTargets(&r, &p, factor) {
+				changes = append(changes, r.next(&p))
+				continue
+			}
 			if len(changes) >= removalBatch || p.adding|p.removing != 0 || len(p.replicas) >= factor {
 				continue
 			}
@@ -58,6 +62,27 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 		return Decision{Records: img.secureInternalTopics(env), Reply: 0}
 	}
 	return Decision{Records: partitionsChanged(changes), Reply: len(changes)}
+}
+
+// abandonGoneTargets takes the new replicas that are gone out of the target of a growing partition, and reports whether there were
+// any. Otherwise the reassignment would never end, and the planner repairs no partition during a reassignment. The
+// reassignments of a pinned topic may be a client's, so they stay as they are.
+func (img *Image) abandonGoneTargets(r *rules, p *partition, factor int) bool {
+	if p.adding == 0 || p.removing&^p.adding != 0 || len(p.target()) > factor || img.pinned(p.topic) {
+		return false
+	}
+	var gone ReplicaSet
+	for i, id := range p.replicas {
+		if b := img.broker(id); (p.adding &^ p.removing).has(i) && (b.Gone || b.directoryGone(p.dirs[i])) {
+			gone |= 1 << i
+		}
+	}
+	if gone == 0 {
+		return false
+	}
+	img.reassign(p, p.brokers(p.all()&^p.removing&^gone))
+	img.completeReassignment(r, p)
+	return true
 }
 
 // secureInternalTopics sets min.insync.replicas for the internal topics that have three replicas now, unless the topic or

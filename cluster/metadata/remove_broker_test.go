@@ -234,6 +234,32 @@ func TestInternalTopicsGetMoreReplicasAsTheClusterGrows(t *testing.T) {
 	}
 }
 
+func TestInternalTopicGrowsOnAnotherBrokerIfTargetIsGone(t *testing.T) {
+	for _, pinned := range []bool{false, true} {
+		c := newCluster(t, 3)
+		rec := &TopicCreated{Topic: c.img.nextTopic, ID: c.newTopicID(), Name: wire.OffsetsTopic}
+		rec.Partitions = c.img.newPartitions(rec.Topic, 0, [][]wire.BrokerID{{1}})
+		c.write([]Record{rec})
+		if pinned {
+			c.do(AlterReassignments{Partitions: []wire.Reassignment{{Topic: wire.OffsetsTopic, Replicas: ids{1, 2, 3}}}})
+		}
+		c.do(GrowInternalTopics{})
+		c.mustJoin(rec.ID, 1, 2)
+		c.do(registration(4, 1))
+		c.fence(true, 3)
+		c.do(GrowInternalTopics{})
+		c.expectReplicas(rec.ID, ids{1, 2, 3}, ids{2, 3}, nil)
+		c.mark(3, func(m *BrokerMarked) { m.Gone = true })
+		c.do(GrowInternalTopics{})
+		c.do(GrowInternalTopics{})
+		if pinned { // the reassignment is a client's
+			c.expectReplicas(rec.ID, ids{1, 2, 3}, ids{2, 3}, nil)
+		} else {
+			c.expectReplicas(rec.ID, ids{1, 2, 4}, ids{4}, nil)
+		}
+	}
+}
+
 func TestInternalTopicsGetNoMoreReplicasThanConfigured(t *testing.T) {
 	c := newCluster(t, 3)
 	c.env.Static = map[string]string{"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "2"}
