@@ -196,7 +196,9 @@ func (n *noting) why(id wire.BrokerID) string {
 			}
 		}
 	case AlterPartitions:
-		return "they did not get or flush the newest records in time"
+		if id != wire.NoBroker { // a proposal never removes the leader
+			return "they did not get or flush the newest records in time"
+		}
 	case ReportSlowDisks:
 		return slowDisk
 	case LoseTails, RefuseTruncation:

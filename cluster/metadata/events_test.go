@@ -84,6 +84,18 @@ func TestEventSaysWhyLeaderRemovedReplicaFromISR(t *testing.T) {
 	}
 }
 
+func TestEventOfLeaderThatHandsOverBlamesNoSlowReplica(t *testing.T) {
+	c := newCluster(t, 3)
+	id := c.assigned()
+	c.mustJoin(id, 1)
+	c.do(ChangeBrokers{Brokers: []BrokerState{{ID: 1, Epoch: c.img.broker(1).Epoch, ShuttingDown: true}}})
+	c.decide(c.proposal(id, 1, 2))
+	events := c.img.Events()
+	if i := slices.IndexFunc(events, func(e wire.Event) bool { return e.Kind == wire.EventLeaders }); i < 0 || events[i].Why != "" {
+		t.Errorf("events after a follower took over from a leader that shuts down = %+v, want a new leader without a reason", events)
+	}
+}
+
 func TestEachKindAndReasonOfISRChangeGetsItsOwnEvent(t *testing.T) {
 	c := newCluster(t, 3)
 	var proposals AlterPartitions
