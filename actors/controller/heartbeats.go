@@ -224,13 +224,16 @@ func (m *membershipActor) noteLease() {
 
 var errFenced = errors.New("the controller has fenced this broker")
 
+// ErrRemoved is part of the error with which a broker ends after an operator has removed it.
+var ErrRemoved = errors.New("removed from the cluster")
+
 // onUnknown is called when this incarnation of the broker seems not to be registered any more. It stops the broker if
 // the broker was removed from the cluster, or if another process has registered with its id.
 func (m *membershipActor) onUnknown(cause error) {
 	registration, registered := m.sys.Image.Load().Registration(m.sys.Self)
 	switch {
 	case !registered:
-		m.sys.Fail(fmt.Errorf("broker %d was removed from the cluster: %w", m.sys.Self, cause))
+		m.sys.Fail(fmt.Errorf("broker %d was %w: %w", m.sys.Self, ErrRemoved, cause))
 	case registration.Incarnation != m.sys.Incarnation:
 		m.sys.Fail(fmt.Errorf("another process runs as broker %d: %w", m.sys.Self, cause))
 	default:

@@ -49,6 +49,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -355,13 +356,19 @@ func (n *Node) serveClients(context.Context) error {
 	return nil
 }
 
-// run starts a task of the broker. If the task returns an error, the broker has failed.
+// run starts a task of the broker. If the task returns an error, the broker has failed or was removed.
 func (n *Node) run(what string, task func() error) {
 	n.tasks.Go(func() {
-		if err := task(); err != nil {
+		err := task()
+		switch {
+		case err == nil:
+			return
+		case errors.Is(err, controller.ErrRemoved):
+			n.log.Info("broker stops, because it was removed from the cluster")
+		default:
 			n.log.Error("broker failed", "part", what, "err", err)
-			n.reportEnd(fmt.Errorf("%s: %w", what, err))
 		}
+		n.reportEnd(fmt.Errorf("%s: %w", what, err))
 	})
 }
 

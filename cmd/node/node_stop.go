@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -74,7 +75,7 @@ func (n *Node) handOver(ctx context.Context) {
 	defer enough()
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	if err := n.broker.HandOver(ctx); err != nil {
+	if err := n.broker.HandOver(ctx); err != nil && !errors.Is(err, controller.ErrRemoved) { // a removed broker has no partitions
 		n.log.Warn("stopping before other brokers have taken over all partitions", "err", err)
 	}
 }
