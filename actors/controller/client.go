@@ -89,6 +89,10 @@ const reportPause = time.Second
 // goroutine then calls done, also if the controller has refused the command.
 func (c *Client) Report(command metadata.Command, done func()) {
 	c.RequestError(command, func(err error) {
+		if errors.Is(err, wire.UnknownTopicID) || errors.Is(err, wire.UnknownTopicOrPartition) {
+			// The replica was deleted or reassigned. A repeated report could apply to a later replica of the partition.
+			err = nil
+		}
 		if err != nil && wire.Code(err).Retriable() && !c.sys.IsEnding() {
 			time.AfterFunc(reportPause, func() { c.Report(command, done) })
 			return
