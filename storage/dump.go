@@ -125,7 +125,7 @@ func eachLogFile(fsys FS, path string, fn func(name string) error) error {
 		case swapped(name, swaps):
 			continue // recovery would remove the file
 		case entry.IsDir():
-			if _, err := parsePartitionName(name); err != nil && !strings.HasSuffix(name, strayDirMark) {
+			if !isWholeLog(fsys, filepath.Join(path, name)) {
 				continue
 			}
 			err = eachLogFile(fsys, filepath.Join(path, name), fn)
@@ -137,6 +137,16 @@ func eachLogFile(fsys FS, path string, fn func(name string) error) error {
 		}
 	}
 	return nil
+}
+
+// isWholeLog returns whether a directory has a partition's log, a log that was set aside, or a HeldLog.
+func isWholeLog(fsys FS, path string) bool {
+	if strings.HasSuffix(path, futureDirMark) {
+		_, err := fsys.Stat(filepath.Join(path, topicFile))
+		return !isMissing(err)
+	}
+	_, err := parsePartitionName(filepath.Base(path))
+	return err == nil || hasAnySuffix(path, strayDirMark, movedDirMark)
 }
 
 type fileKind int

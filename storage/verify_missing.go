@@ -64,8 +64,8 @@ func (v *verifier) findMissing(path string) (found []Damage) {
 		return found
 	}
 	maps.DeleteFunc(points, func(name partitionName, point wire.Offset) bool {
-		held := dirs[heldName(name, futureDirMark)] || dirs[heldName(name, movedDirMark)]
-		return point == 0 || dirs[name.String()] || held || wasRenamed(name.String(), renamed)
+		names := []string{name.String(), heldName(name, futureDirMark), heldName(name, movedDirMark)}
+		return point == 0 || slices.ContainsFunc(names, func(dir string) bool { return dirs[dir] || wasRenamed(dir, renamed) })
 	})
 	for name, point := range points {
 		found = append(found, Damage{File: filepath.Join(root, name.String()), Offset: wire.NoOffset, What: fmt.Sprintf(
