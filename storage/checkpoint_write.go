@@ -11,6 +11,7 @@ type partitionState struct {
 	recovery, start, hw, cleaned wire.Offset
 	recovered                    bool   // the log was recovered or created since the machine started
 	missing                      bool   // the partition's directory has disappeared, and no new one was created yet
+	doubted                      bool   // it is unknown whether the missing directory has ever existed; see DoubtNewLog
 	startAccepted                bool   // an earlier Log of this process has not lost its start; see Log.StartLost
 	log                          *Log   // nil: not open
 	lowering                     uint64 // number of the last lowering of these offsets, or 0; see noteLowering

@@ -131,11 +131,17 @@ func (d *Dir) openFiles(l *Log) error {
 		d.partitions[name] = p
 		d.due.Or(dueBoots)
 	}
-	p.missing = false
 	known := *p
+	p.missing, p.doubted = false, false
 	d.mu.Unlock()
-	sameBoot := known.recovered && d.boot != ""
-	if err := l.recover(known.recovery, known.start, sameBoot); err != nil {
+	sameBoot, durable := known.recovered && d.boot != "", known.recovery
+	if known.doubted {
+		if err := l.saveLossMarker(0); err != nil {
+			return err
+		}
+		durable = 0
+	}
+	if err := l.recover(durable, known.start, sameBoot); err != nil {
 		return err
 	}
 	if l.LostDurable() && l.StartOffset() > 0 && !known.startAccepted {

@@ -85,6 +85,18 @@ func (d *Dir) keepMissing(recovery offsetCheckpoint) {
 	}
 }
 
+// DoubtNewLog makes the log that OpenLog creates for a partition short, although the directory has no trace of an earlier log.
+// OpenLog reports no damage, because an earlier log may never have existed. If the directory knows the partition, nothing changes.
+func (d *Dir) DoubtNewLog(ref LogRef) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.partitions[ref.name()] == nil {
+		// The recovery point is saved before the log is created. It is the evidence if the process dies before it saves the marker.
+		d.partitions[ref.name()] = &partitionState{recovery: 1, missing: true, doubted: true}
+		d.noteLowering(dueRecovery)
+	}
+}
+
 // ForgetMissing drops the recovery points of partitions without a directory, unless expected returns true for them. The
 // function expected must not use the directory.
 func (d *Dir) ForgetMissing(expected func(topic string, partition int32) bool) {

@@ -169,6 +169,7 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		h.registered = true
 		h.adoptLogs(image)
 		h.forgetMissingLogs(image)
+		h.doubtAbsentLogs(image)
 		h.warnOfMissingDirs(image)
 		h.warnOfShortReplicas(image)
 		delta = metadata.Diff(metadata.NewImage(), image.Image)

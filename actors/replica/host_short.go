@@ -2,8 +2,10 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -66,6 +68,25 @@ func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartit
 	}
 	logger.Warn("replica may lack records that it had confirmed: its files are missing, damaged or older; " +
 		"it does not lead before it has copied them")
+}
+
+// doubtAbsentLogs makes the replicas short that could be elected, but have no log at the start of this broker. The directory may be
+// a snapshot from before the replica moved there. An empty log must not lead then, because the other replicas would lose all
+// their records. It is also possible that the last process has died before it created the log. The only replica of a partition
+// is exempt: it would lead anyway, after a warning that may be false.
+func (h *Host) doubtAbsentLogs(image *metadata.Local) {
+	for tp := range image.Hosted(h.Sys.Self) {
+		if h.found[tp] != nil {
+			continue
+		}
+		state, _ := image.Partition(tp.Topic, tp.Partition)
+		id, _ := image.Directory(tp.Topic, tp.Partition, h.Sys.Self)
+		candidate := slices.Contains(slices.Concat(state.ISR, state.ELR, state.LastKnownELR), h.Sys.Self)
+		if home := h.dirByID(id); home != nil && candidate && len(state.Replicas) > 1 {
+			topic, _ := image.TopicByID(tp.Topic)
+			home.DoubtNewLog(storage.LogRef{Topic: topic.Name, Partition: tp.Partition, ID: tp.Topic})
+		}
+	}
 }
 
 // forgetMissingLogs tells each directory which of its missing logs it must still have. The other logs were deleted or moved.
