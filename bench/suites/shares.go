@@ -31,7 +31,9 @@ Consumers of two groups copy records from topic to topic, while members join, le
 lost, or delivered again after it was accepted.`,
 		example: "franz-go-shares",
 
-		brokers: 3, killEvery: 4 * time.Second,
+		// Some consumers release every record that they get. With the default limit of five deliveries, the group would now and then
+		// archive a record before another consumer has accepted it, and the test would call it lost.
+		brokers: 3, killEvery: 4 * time.Second, settings: []string{"group.share.delivery.count.limit=10"},
 	}.withFranzGo("^TestShareGroup", 20_000)
 }
 
