@@ -50,7 +50,7 @@ func (c *testBroker) idOfDir(i int) metadata.DirectoryID {
 }
 
 // appendBytes appends a record to "orders". Like a client, it retries after a retriable error.
-func (c *testBroker) appendBytes(n int) {
+func (c *testBroker) appendBytes(n int) (retries wire.Offset) {
 	c.t.Helper()
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		var b record.Builder
@@ -61,9 +61,9 @@ func (c *testBroker) appendBytes(n int) {
 		})
 		reply := <-done
 		if reply.Err == nil {
-			return
+			return retries
 		}
-		if !wire.Code(reply.Err).Retriable() || time.Since(began) > time.Second {
+		if retries++; !wire.Code(reply.Err).Retriable() || time.Since(began) > time.Second {
 			c.t.Fatalf("produce after %v = %v, want success within a second", time.Since(began), reply.Err)
 		}
 	}
@@ -93,13 +93,15 @@ func TestThrottleOfMoveBetweenDirectoriesLimitsCopyButNotNewRecords(t *testing.T
 		c.expectPlaces("/b", "")
 
 		c.moveTo("/a")
+		var retries wire.Offset
 		for range 110 { // the log grows by 500 kB/s
-			c.appendBytes(50_000)
+			retries += c.appendBytes(50_000)
 			time.Sleep(100 * time.Millisecond)
 		}
 		c.expectPlaces("/a", "")
-		if _, end := c.offsets(c.orders().Topic); end != 4+10+110 {
-			t.Errorf("high watermark = %d, want %d", end, 4+10+110)
+		// The producer is not idempotent, so the batch that waits for its answer when the replica stops may be there twice.
+		if _, end := c.offsets(c.orders().Topic); end < 4+10+110 || end > 4+10+110+min(retries, 1) {
+			t.Errorf("high watermark after %d retries = %d, want %d", retries, end, 4+10+110)
 		}
 		c.expectLogs("/a/orders-0")
 	})
