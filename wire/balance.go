@@ -24,7 +24,8 @@ type Balance struct {
 	// no move in any mode, and does not drain brokers by itself.
 	NeedsUpgrade bool
 	// Even is true if the planner knows the sizes of all brokers that run, no move runs, and no move would begin in the
-	// mode "full" once all waiting times have passed. It is false while a repair or a full disk finds no target.
+	// mode "full" once all waiting times have passed. It is false while a repair or a full disk finds no target,
+	// while a repair waits for balance.gone.ms, and until a draining broker is removed.
 	Even bool
 
 	Brokers []BrokerShare // sorted by id

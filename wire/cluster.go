@@ -31,7 +31,7 @@ type AlterReassignments struct {
 // cases the client may repeat the request until Done is set. BalanceRequest has the dry run.
 type RemoveBroker struct {
 	Broker BrokerID
-	Cancel bool // keep the broker; replicas that are moving continue to move
+	Cancel bool // keep the broker; the planner then cancels its moves away from the broker
 	// Rate limits the bytes per second that all moves of this removal copy together. 0 keeps the limit of an earlier
 	// request, or else the pace of the planner. The limit has no effect unless Automatic is set in the answer.
 	Rate int64

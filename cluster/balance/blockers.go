@@ -50,7 +50,7 @@ func (m *model) waits() (waits []wait) {
 	if left := m.Settings.RestTime() - m.now.Sub(m.ClientMovedAt); !m.ClientMovedAt.IsZero() && left > 0 {
 		add(Room, BlockedByClient, left, false, "a client has reassigned partitions recently, so only repairs begin")
 	}
-	if w, ok := m.unsettled(); ok {
+	if w, ok := m.unsettled(down*3 > brokers); ok {
 		waits = append(waits, w)
 	}
 	return waits
@@ -63,7 +63,7 @@ func (m *model) stoppedByFullDisk(n *node) bool {
 }
 
 // unsettled returns the reason why the brokers are not steady, if there is one. This wait makes a rolling restart move nothing.
-func (m *model) unsettled() (wait, bool) {
+func (m *model) unsettled(outage bool) (wait, bool) {
 	because := func(id wire.BrokerID, left time.Duration, always bool, format string, args ...any) (wait, bool) {
 		return wait{Blocker{Kind: BlockedBySettle, Broker: id, Text: fmt.Sprintf(format, args...), Wait: left}, Racks, always}, true
 	}
@@ -72,8 +72,16 @@ func (m *model) unsettled() (wait, bool) {
 	for _, n := range m.nodes {
 		switch {
 		case n.Gone:
+		case m.awaitsRepair(n) && outage:
+			return because(n.ID, 0, true, "more than a third of the brokers are down: no replica is rebuilt until some return, or are removed")
+		case m.awaitsRepair(n) && m.stoppedByFullDisk(n):
+			return because(n.ID, 0, true, "broker %d has a full disk: shares wait until it has room", n.ID)
+		case m.awaitsRepair(n) && n.Usable:
+			return because(n.ID, n.GoneIn, true, "a log directory of broker %d is offline: its replicas are rebuilt after balance.gone.ms", n.ID)
+		case m.awaitsRepair(n):
+			return because(n.ID, n.GoneIn, true, "broker %d is down: unless it returns, its replicas are rebuilt elsewhere after balance.gone.ms", n.ID)
 		case !n.Usable:
-			return because(n.ID, 0, full, "broker %d is down: shares wait until it returns, or is gone after balance.gone.ms", n.ID)
+			return because(n.ID, n.GoneIn, full, "broker %d is down: shares wait until it returns, or is gone after balance.gone.ms", n.ID)
 		case !n.reported:
 			return because(n.ID, 0, true, "broker %d has not reported the sizes of its logs yet", n.ID)
 		case newest == nil || m.planner.seen[n.ID].since.After(m.planner.seen[newest.ID].since):
@@ -89,6 +97,11 @@ func (m *model) unsettled() (wait, bool) {
 		return because(l.broker, 0, false, "the replica of %s on broker %d is not in sync: shares wait until all replicas are", m.name(l.ref), l.broker)
 	}
 	return wait{}, false
+}
+
+// awaitsRepair reports whether a broker or one of its directories is down, and will be repaired once it is gone.
+func (m *model) awaitsRepair(n *node) bool {
+	return n.stranded && !n.Draining && m.Settings.Mode.allows(Repair)
 }
 
 func (m *model) name(r ref) string { return fmt.Sprintf("%s-%d", m.Topics[r.topic].Name, r.number) }
@@ -192,11 +205,15 @@ func (m *model) pinBlocker() []Blocker {
 func (m *model) describe(c cause) string {
 	switch {
 	case c.kind == BlockedByRoom && c.goal == Room:
-		return fmt.Sprintf("a disk of broker %d is more than %d %% full, and no other disk has room below %d %% for a replica that may move: "+
-			"add a disk or a broker, or delete data", c.broker.ID, fullPercent, receivePercent)
+		advice := "add a disk or a broker, or delete data"
+		if slices.ContainsFunc(c.broker.held, func(r ref) bool { return m.obstacles.pinned[r.topic] && m.partition(r).Bytes >= tinyBytes }) {
+			advice = `release the pinned topics of this broker with "troupe cluster balance release", ` + advice
+		}
+		return fmt.Sprintf("a disk of broker %d is more than %d %% full, and no other disk has room below %d %% for a replica that may move: %s",
+			c.broker.ID, fullPercent, receivePercent, advice)
 	case c.kind == BlockedByRoom && c.goal == Shares:
 		return fmt.Sprintf("broker %d has less than its share, but no log directory with room: "+
-			"a disk gets replicas only while it stays below %d %% and is not slow", c.broker.ID, receivePercent)
+			"a disk gets replicas only while it stays below %d %%, and is neither slow nor cordoned", c.broker.ID, receivePercent)
 	}
 	what := m.listPartitions(m.obstacles.partitions[c], !c.kind.Alarming())
 	switch c.kind {

@@ -71,6 +71,8 @@ func (m *model) whyCancel(run *runningMove) string {
 		return ""
 	case !m.Settings.Mode.allows(run.Goal):
 		return "balance.mode is " + m.Settings.Mode.String()
+	case run.Goal == Drain && !run.from.Draining && !run.from.lost(p.directory(from)):
+		return fmt.Sprintf("broker %d stays in the cluster", run.from.ID)
 	case run.Goal == Repair && has(p.ISR, from) && !run.from.Draining && !run.from.lost(p.directory(from)):
 		return fmt.Sprintf("the replica on broker %d is in sync again", run.from.ID)
 	case target != nil && target.after > percent(target.size, limit):
@@ -96,7 +98,7 @@ func (m *model) fasterFromStart(run *runningMove) bool {
 	const worthwhile = 5 * time.Minute // longer than any move of a small partition at the default rate
 	bytes := m.partition(run.ref).Bytes
 	remaining := float64(run.BytesLeft) / float64(max(run.BytesPerSecond, 1))
-	again := float64(max(bytes, run.BytesLeft)) / float64(m.budget(run.Goal, run.from)/slots)
+	again := float64(max(bytes, run.BytesLeft)) / float64(m.budget(run.Goal, run.from)/Slots)
 	return bytes >= smallBytes && run.BytesPerSecond > 0 && remaining > worthwhile.Seconds() && again < remaining/2
 }
 

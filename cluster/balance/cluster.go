@@ -47,6 +47,7 @@ type Broker struct {
 	Incarnation wire.Incarnation // another value than in the last round begins the settle time again
 	Usable      bool             // not fenced, not shutting down, and with a directory that works
 	Gone        bool             // not usable for balance.gone.ms
+	GoneIn      time.Duration    // time until the broker or one of its directories is gone; 0 if no such time runs
 	Draining    bool             // an operator is removing the broker
 	// DrainBytesPerSecond limits the sum of the rates of the moves that drain the broker; 0: the limit of repairs.
 	DrainBytesPerSecond int64

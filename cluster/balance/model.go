@@ -80,6 +80,8 @@ type node struct {
 	reported bool
 	takes    bool // not gone, not being removed, and not cordoned
 	troubled bool // the broker or one of its directories is gone, or the broker is being removed
+	ailing   bool // the broker is not usable, or one of its directories is offline
+	stranded bool // a replica is down with the broker or its directory, which is not gone yet
 	disks    []disk
 	shifts   bool // the broker copies a log between its directories
 
@@ -127,6 +129,7 @@ func (m *model) addBrokers() {
 		n := &node{Broker: b, index: i, rack: racks[b.Rack], disks: newDisks(b.Disks), held: make([]ref, 0, partitions*7/2/len(m.Brokers))}
 		n.reported = !b.ReportedAt.IsZero() && m.now.Sub(b.ReportedAt) < reportLifetime
 		n.troubled = b.Gone || b.Draining || slices.ContainsFunc(b.Directories, func(d Directory) bool { return d.Gone })
+		n.ailing = !b.Usable || slices.ContainsFunc(b.Directories, func(d Directory) bool { return d.Offline })
 		open := slices.ContainsFunc(b.Directories, func(d Directory) bool { return !d.Gone && !d.Cordoned })
 		n.takes = !b.Gone && !b.Draining && (open || len(b.Directories) == 0)
 		m.nodes = append(m.nodes, n)
@@ -162,6 +165,9 @@ func (m *model) addPartition(r ref, sum *totals) {
 	for i, id := range p.Replicas {
 		n := m.node(id)
 		lost := n.troubled && n.lost(p.directory(i))
+		if n.ailing && !lost && (!n.Usable || n.directory(p.directory(i)).Offline) {
+			n.stranded = true
+		}
 		if !has(p.Adding, i) {
 			n.present.Bytes += p.Bytes
 			n.present.Replicas++
@@ -295,7 +301,7 @@ func (m *model) move(r ref, replica int, to place, goal Goal, reason string) boo
 	target[replica] = to.ID
 	m.moves = append(m.moves, Move{
 		TopicPartition: m.id(r), Name: m.Topics[r.topic].Name, Epoch: p.Epoch, Goal: goal, Target: target, From: from.ID, To: to.ID,
-		Directory: to.number, Bytes: p.Bytes, BytesPerSecond: m.budget(goal, from) / slots, Reason: reason,
+		Directory: to.number, Bytes: p.Bytes, BytesPerSecond: m.budget(goal, from) / Slots, Reason: reason,
 	})
 	m.planned[r], m.copying[m.class(r)] = true, true
 	transfer(from.disk(p.directory(replica)), to.disk(to.number), p.Bytes)

@@ -29,16 +29,17 @@ func (g Goal) String() string {
 	return [...]string{"repair", "drain", "room", "racks", "shares", "leaders"}[g-Repair]
 }
 
-// Plan is the result of a round. A partition has at most one item in Begin, Cancel and DiskMoves together.
+// Plan is the result of a round. A partition has at most one item in Begin, Cancel, Faster and DiskMoves together.
 type Plan struct {
 	Begin     []Move     // reassignments to begin now
 	Cancel    []Cancel   // reassignments of the planner to cancel now
+	Faster    []Faster   // reassignments of the planner that get the rate which other moves have left
 	DiskMoves []DiskMove // moves between the directories of a broker to begin now
 	Next      []Move     // some of the moves that wait for a slot, or for the end of a blocker; in every mode
 	Blockers  []Blocker  // the alarming ones first
 	Shares    []Share    // by broker id
 	// Even is true if all usable brokers have reported, no move of the planner runs, no blocker is alarming, and nothing would
-	// move in ModeFull after all waiting times.
+	// move in ModeFull after all waiting times. It is false while a repair waits for balance.gone.ms.
 	Even bool
 }
 
@@ -72,6 +73,13 @@ type Cancel struct {
 
 // String describes the cancellation for a log or a trace.
 func (c Cancel) String() string { return fmt.Sprintf("%s-%d: %s", c.Name, c.Partition, c.Reason) }
+
+// Faster raises the rate of a running move.
+type Faster struct {
+	wire.TopicPartition
+	Epoch          wire.PartitionEpoch
+	BytesPerSecond int64
+}
 
 // DiskMove moves a replica to another directory of its broker. In Cluster.DiskMoves, the planner reads only the partition,
 // Broker and To.

@@ -73,8 +73,8 @@ func (p *Planner) Plan(c *Cluster, now time.Time) Plan {
 	m.limit, m.workPerGoal = maxBegin, beginWork
 	m.pursue(&p.begun, func(g Goal) bool { return !slices.ContainsFunc(waits, func(w wait) bool { return w.holds(g) }) })
 	m.cancelForRepairs()
-	m.setRates()
-	plan := Plan{Begin: m.moves, Cancel: m.cancels, DiskMoves: m.diskMoves, Shares: m.shares()}
+	faster := m.setRates()
+	plan := Plan{Begin: m.moves, Cancel: m.cancels, Faster: faster, DiskMoves: m.diskMoves, Shares: m.shares()}
 	for _, move := range plan.Begin {
 		if move.Goal != Leaders {
 			p.noteCopy(replicaID{move.TopicPartition, move.To}, move.Bytes, now.Add(c.Settings.RestTime()))
@@ -91,7 +91,7 @@ func (p *Planner) Plan(c *Cluster, now time.Time) Plan {
 	plan.Next = m.moves
 	plan.Blockers = m.blockers(waits)
 	plan.Even = len(plan.Begin)+len(plan.Next)+len(c.Moves)+len(m.shifting) == 0 &&
-		!slices.ContainsFunc(m.nodes, func(n *node) bool { return n.Usable && !n.reported }) &&
+		!slices.ContainsFunc(m.nodes, func(n *node) bool { return n.Usable && !n.reported || m.awaitsRepair(n) }) &&
 		!slices.ContainsFunc(plan.Blockers, func(b Blocker) bool { return b.Kind.Alarming() })
 	return plan
 }

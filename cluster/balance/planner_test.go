@@ -66,8 +66,8 @@ func TestMovesOfOneBrokerShareItsRate(t *testing.T) {
 		moves        int
 		lowest, most int64 // rate of a move
 	}{
-		"large partitions":      {40, gib, slots, testRate / slots, testRate / slots},
-		"many small partitions": {1_000, 0, poolUnits, testRate / poolUnits, testRate / poolUnits},
+		"large partitions":      {40, gib, Slots, testRate / Slots, testRate / Slots},
+		"many small partitions": {1_000, 0, 16, testRate / 16, testRate / 16},
 		"some small partitions": {12, 0, 9, testRate / 10, testRate / 9},
 	} {
 		w := joinedWorld(t, c.partitions, c.bytes)
@@ -81,6 +81,57 @@ func TestMovesOfOneBrokerShareItsRate(t *testing.T) {
 			if m.BytesPerSecond < c.lowest || m.BytesPerSecond > c.most {
 				t.Fatalf("%s: rate = %d, want %d to %d", name, m.BytesPerSecond, c.lowest, c.most)
 			}
+		}
+	}
+}
+
+func TestLastMovesOfDrainGetRateThatOthersHaveLeft(t *testing.T) {
+	const throttle = 400_000
+	w := joinedWorld(t, 1_000, 0)
+	w.broker(1).Draining, w.broker(1).DrainBytesPerSecond = true, throttle
+	if w.round(); len(w.Moves) != poolUnits || w.Moves[0].BytesPerSecond != throttle/poolUnits {
+		t.Fatalf("%d moves at %d bytes per second, want %d that share %d", len(w.Moves), w.Moves[0].BytesPerSecond, poolUnits, throttle)
+	}
+	w.Moves = w.Moves[:10]
+	for i := range w.Topics[0].Partitions { // all other partitions have left the broker
+		if !slices.ContainsFunc(w.Moves, func(r Running) bool { return r.Partition == int32(i) }) {
+			w.Topics[0].Partitions[i] = Partition{Replicas: on(2, 3, 4), Directories: []uint8{1, 1, 1}, Leader: 2, ISR: 0b111}
+		}
+	}
+	if w.round(); len(w.plan.Faster) != 10 || w.Moves[0].BytesPerSecond != throttle/10 {
+		t.Errorf("%d moves are faster, at %d bytes per second; want 10 that share %d", len(w.plan.Faster), w.Moves[0].BytesPerSecond, throttle)
+	}
+	if w.round(); len(w.plan.Faster) > 0 {
+		t.Errorf("faster moves of the next round = %+v, want none", w.plan.Faster)
+	}
+}
+
+func TestMovesOfDrainAreCanceledIfBrokerStays(t *testing.T) {
+	w := joinedWorld(t, 12, 10*gib)
+	w.broker(1).Draining = true
+	begun := len(w.round().Begin)
+	w.broker(1).Draining = false
+	if w.round(); begun == 0 || len(w.canceled) != begun || w.canceled[0].Reason != "broker 1 stays in the cluster" {
+		t.Errorf("canceled = %+v, want all %d moves, because the broker stays", w.canceled, begun)
+	}
+}
+
+func TestClusterIsNotEvenWhileRepairWaits(t *testing.T) {
+	for words, fail := range map[string]func(*world){
+		"broker 3 is down: unless it returns":    func(w *world) { w.stop(3, false) },
+		"more than a third of the brokers":       func(w *world) { w.stop(3, false); w.stop(4, false) },
+		"a log directory of broker 3 is offline": func(w *world) { w.broker(3).Directories[0].Offline = true },
+	} {
+		w := joinedWorld(t, 12, gib)
+		w.finish()
+		fail(w)
+		w.broker(3).GoneIn = time.Minute
+		if plan := w.round(); plan.Even || (plan.Blockers[0].Wait == time.Minute) != w.broker(4).Usable {
+			t.Errorf("even = %t, blockers = %+v; want false, and a minute to wait unless there is an outage", plan.Even, plan.Blockers)
+		}
+		w.wantBlocker(BlockedBySettle, words)
+		if w.Settings.Mode = ModeOff; !w.round().Even {
+			t.Errorf("%s: the cluster is not even in the mode off, in which no repair will come", words)
 		}
 	}
 }
@@ -128,7 +179,7 @@ func TestMoveIsNotCanceledWhileOnlyNewReplicaIsInSync(t *testing.T) {
 	w := joinedWorld(t, 12, 10*gib)
 	p := w.partition(w.settled().Begin[0].TopicPartition)
 	p.ISR, p.Leader, w.broker(4).Draining = p.Adding, 4, true
-	if w.round(); len(w.canceled) != slots-1 || !p.reassigning() {
+	if w.round(); len(w.canceled) != Slots-1 || !p.reassigning() {
 		t.Errorf("canceled = %+v, want all moves but the first", w.canceled)
 	}
 }
@@ -137,7 +188,7 @@ func TestMoveIsNotCanceledOnceNewReplicaIsInSync(t *testing.T) {
 	w := joinedWorld(t, 12, 10*gib)
 	p := w.partition(w.settled().Begin[0].TopicPartition)
 	p.ISR, w.broker(4).Draining = p.ISR|p.Adding, true
-	if w.round(); len(w.canceled) != slots-1 {
+	if w.round(); len(w.canceled) != Slots-1 {
 		t.Errorf("canceled = %+v, want all moves but the first", w.canceled)
 	}
 }

@@ -21,8 +21,8 @@ func TestRepairBeginsOnceBrokerIsGoneWithFewestCopiesFirst(t *testing.T) {
 	w.stop(5, true)
 	w.stop(6, true)
 	plan := w.round()
-	if len(plan.Begin) != slots {
-		t.Fatalf("moves = %+v, want %d, since broker 1 sends all", plan.Begin, slots)
+	if len(plan.Begin) != Slots {
+		t.Fatalf("moves = %+v, want %d, since broker 1 sends all", plan.Begin, Slots)
 	}
 	for _, m := range plan.Begin {
 		if m.Name != "topic1" || m.Goal != Repair || m.BytesPerSecond != testRate/2 || m.Reason != "broker 5 is gone" {
@@ -120,8 +120,8 @@ func TestReplicaOfLostDiskIsRebuiltOnAnotherDiskOfItsBroker(t *testing.T) {
 	w.wantNoMove()
 	w.broker(3).Directories[0].Gone = true
 	w.round()
-	if w.round(); len(w.begun) != slots {
-		t.Errorf("running repairs = %d, want %d", len(w.begun), slots)
+	if w.round(); len(w.begun) != Slots {
+		t.Errorf("running repairs = %d, want %d", len(w.begun), Slots)
 	}
 	w.finish()
 	for p := range w.all {

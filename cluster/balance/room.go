@@ -185,7 +185,7 @@ func (m *model) moveWithin(r ref, n *node, from *disk, reason string) outcome {
 	if !fits {
 		return noRoom
 	}
-	name, rate := m.Topics[r.topic].Name, m.budget(Room, n)/slots
+	name, rate := m.Topics[r.topic].Name, m.budget(Room, n)/Slots
 	switch {
 	case m.preview:
 		m.moves = append(m.moves, Move{

@@ -29,6 +29,14 @@ func TestDiskIsRelievedFromAbove85To80Percent(t *testing.T) {
 	}
 }
 
+func TestBlockerOfFullDiskNamesPins(t *testing.T) {
+	w := fullWorld(t, 90)
+	w.Topics[0].Pinned = true
+	w.run(time.Hour)
+	w.wantNoMove()
+	w.wantBlocker(BlockedByRoom, "release the pinned topics")
+}
+
 func TestDiskIsRelievedWithinItsBrokerFirst(t *testing.T) {
 	w := fullWorld(t, 90, 8*gib)
 	w.run(time.Hour)

@@ -6,12 +6,16 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// A broker has four slots for sending, and four for receiving. A move takes one slot of the partition's leader and one of the
-// target, and copies at a quarter of the broker's rate. Up to a hundred small partitions share a slot and its rate.
+// Slots is the number of slots that a broker has for sending, and also for receiving. A move takes one slot of the partition's
+// leader and one of the target, and copies at that part of the broker's rate.
+const Slots = 4
+
+// Up to a hundred small partitions share a slot and its rate, but only four for goals that can wait. However small a log is,
+// creating it costs several syncs, for which the producers on that disk wait too.
 const (
-	slots     = 4
 	slotUnits = 100
-	poolUnits = slots * slotUnits
+	poolUnits = Slots * slotUnits
+	calmUnits = slotUnits / 4 // fewest units of a move for racks or shares
 
 	smallBytes = 16 << 20 // size below which a partition is small
 )
@@ -19,7 +23,7 @@ const (
 // pool counts the used slots of a broker, in hundredths.
 type pool struct {
 	used   int
-	small  int  // small moves of this round; each has taken one unit so far
+	small  int  // moves with less than a slot, which divide the free units among them
 	closed bool // a move waits for this pool, so less important moves must not pass it
 	urgent bool // that move is a repair
 }
@@ -28,6 +32,7 @@ type pool struct {
 type claim struct {
 	pools  []*pool
 	small  bool
+	units  int
 	budget int64
 }
 
@@ -37,6 +42,7 @@ type runningMove struct {
 	ref
 	from, to *node
 	pools    []*pool
+	units    int // of each pool
 	stalled  bool
 }
 
@@ -76,11 +82,15 @@ func (m *model) mustWait(r ref, goal Goal) bool {
 func (m *model) claimSlots(r ref, from, to *node, goal Goal) bool {
 	p := m.partition(r)
 	c := claim{pools: m.poolsOf(p, from, to, goal), small: p.Bytes < smallBytes, budget: m.budget(goal, from)}
-	units := slotUnits
-	if c.small {
-		units = 1
+	switch {
+	case !c.small:
+		c.units = slotUnits
+	case goal > Room:
+		c.units = calmUnits
+	default:
+		c.units = 1
 	}
-	if !m.take(units, goal, c.pools...) {
+	if !m.take(c.units, goal, c.pools...) {
 		return false
 	}
 	if c.small {
@@ -110,18 +120,33 @@ func (m *model) take(units int, goal Goal, pools ...*pool) bool {
 	return true
 }
 
-// setRates divides the units that are still free among the small moves of this round.
-func (m *model) setRates() {
+// setRates divides the units that are still free among the moves that have less than a slot. It returns the running moves
+// that become faster. Each new rate is written to the metadata log, so it must at least double, or reach a whole slot.
+func (m *model) setRates() (faster []Faster) {
 	for i, c := range m.claims { // moves without a claim, which only reorder replicas, come last
-		if !c.small {
+		if c.small {
+			m.moves[i].BytesPerSecond = c.budget * int64(withFree(c.units, c.pools)) / poolUnits
+		}
+	}
+	for i := range m.running {
+		run := &m.running[i]
+		if run.pools == nil || run.units == slotUnits || m.planned[run.ref] {
 			continue
 		}
-		units := slotUnits
-		for _, p := range c.pools {
-			units = min(units, 1+(poolUnits-p.used)/p.small)
+		if units := withFree(run.units, run.pools); units >= min(2*run.units, slotUnits) {
+			faster = append(faster, Faster{run.TopicPartition, m.partition(run.ref).Epoch, m.budget(run.Goal, run.from) * int64(units) / poolUnits})
 		}
-		m.moves[i].BytesPerSecond = c.budget * int64(units) / poolUnits
 	}
+	return faster
+}
+
+// withFree returns the units of a move after it has got its part of the free units of its pools.
+func withFree(units int, pools []*pool) int {
+	most := slotUnits
+	for _, p := range pools {
+		most = min(most, units+(poolUnits-p.used)/p.small)
+	}
+	return most
 }
 
 // finder returns a function that looks up partitions.
@@ -174,10 +199,12 @@ func (m *model) addMove(r ref, move Running) {
 	run := runningMove{Running: move, ref: r, from: m.node(p.Replicas[from]), to: m.node(p.Replicas[to])}
 	if p.Leader != wire.NoBroker { // without a leader, the move copies nothing and cannot be canceled
 		budget := m.budget(move.Goal, run.from)
-		units := (min(max(move.BytesPerSecond, 1), budget/slots)*poolUnits + budget - 1) / budget
+		run.units = int((min(max(move.BytesPerSecond, 1), budget/Slots)*poolUnits + budget - 1) / budget)
 		run.pools = m.poolsOf(p, run.from, run.to, move.Goal)
 		for _, pool := range run.pools {
-			pool.used += int(units)
+			if pool.used += run.units; run.units < slotUnits {
+				pool.small++
+			}
 		}
 	}
 	m.running = append(m.running, run)

@@ -176,6 +176,9 @@ func (w *world) round() Plan {
 		w.canceled = append(w.canceled, c)
 		w.end(c.TopicPartition, w.partition(c.TopicPartition).Adding)
 	}
+	for _, f := range w.plan.Faster {
+		w.Moves[slices.IndexFunc(w.Moves, func(r Running) bool { return r.TopicPartition == f.TopicPartition })].BytesPerSecond = f.BytesPerSecond
+	}
 	for _, m := range w.plan.DiskMoves {
 		p := w.partition(m.TopicPartition)
 		p.Directories[slices.Index(p.Replicas, m.Broker)] = m.To

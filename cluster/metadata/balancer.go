@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -40,6 +41,19 @@ type sizeReport struct {
 	wire.SizeReport
 	incarnation wire.Incarnation
 	at          time.Time
+	ordered     bool // the broker has got an Order since the report
+}
+
+// lifetime returns the age at which a report must be renewed. While the planner relieves a disk, each move waits for the report
+// after the last one. A disk that is nearly full reports for each round.
+func (r *sizeReport) lifetime(usual time.Duration) time.Duration {
+	switch {
+	case r.ordered || slices.ContainsFunc(r.Moves, func(m wire.LogMove) bool { return m.Rate > 0 }):
+		return 0
+	case slices.ContainsFunc(r.Dirs, func(d wire.DirSizes) bool { return d.Free < d.Size/4 }):
+		return min(usual, maxRoundInterval)
+	}
+	return usual
 }
 
 const (
@@ -135,7 +149,7 @@ func (b *Balancer) ReportsDue(img *Image, now time.Time, age time.Duration) (due
 	b.Observe(img, now)
 	for _, one := range img.brokers {
 		r := b.reports[one.ID]
-		if !one.Fenced && one.KnowsPlanner() && (r == nil || now.Sub(r.at) >= age || r.Index < b.configured) {
+		if !one.Fenced && one.KnowsPlanner() && (r == nil || now.Sub(r.at) >= r.lifetime(age) || r.Index < b.configured) {
 			due = append(due, one.ID)
 		}
 	}
@@ -187,6 +201,19 @@ func (b *Balancer) Marks(img *Image, now time.Time) (c MarkBrokers) {
 	return c
 }
 
+// goneIn returns the time until a broker, or the first of its directories, is gone. It returns 0 if no such clock runs. A time
+// that has passed counts as a millisecond, until the image has the mark.
+func (b *Balancer) goneIn(one *broker, patience time.Duration, now time.Time) (least time.Duration) {
+	for i := range len(one.Directories) + 1 {
+		dir := directory(i) // 0 stands for the broker
+		if since, down := b.down[location{one.ID, dir}]; down && !one.Gone && !one.directoryGone(dir) {
+			left := max(patience-now.Sub(since), time.Millisecond)
+			least = min(cmp.Or(least, left), left)
+		}
+	}
+	return least
+}
+
 // numberOf returns the number of the directory with an id, or 0 if the broker has none.
 func (r *Registration) numberOf(id string) directory {
 	return directory(slices.IndexFunc(r.Directories, func(dir Directory) bool { return dir.ID == DirectoryID(id) }) + 1)
@@ -214,6 +241,10 @@ type Order struct {
 func (b *Balancer) Round(img *Image, now time.Time) *Round {
 	marks := b.Marks(img, now)
 	in := b.input(img)
+	patience := img.goneAfter()
+	for i, one := range img.brokers {
+		in.Brokers[i].GoneIn = b.goneIn(one, patience, now)
+	}
 	r := &Round{Cluster: &in.Cluster, Plan: b.planner.Plan(&in.Cluster, now), input: in}
 	if !img.Balances() {
 		return r
@@ -221,16 +252,24 @@ func (b *Balancer) Round(img *Image, now time.Time) *Round {
 	if len(marks.Brokers) > 0 {
 		r.Commands = append(r.Commands, marks)
 	}
-	if len(r.Plan.Begin)+len(r.Plan.Cancel) > 0 {
-		r.Commands = append(r.Commands, ChangeMoves{Index: img.index, Begin: r.Plan.Begin, Cancel: r.Plan.Cancel})
+	if len(r.Plan.Begin)+len(r.Plan.Cancel)+len(r.Plan.Faster) > 0 {
+		r.Commands = append(r.Commands, ChangeMoves{Index: img.index, Begin: r.Plan.Begin, Cancel: r.Plan.Cancel, Faster: r.Plan.Faster})
 	}
 	for _, id := range slices.Sorted(maps.Keys(b.drained)) {
 		if now.Sub(b.drained[id]) >= removalGrace {
 			r.Commands = append(r.Commands, FinishRemoval{Broker: id})
 		}
 	}
+	for _, blocker := range r.Plan.Blockers {
+		if one := img.broker(blocker.Broker); blocker.Kind == balance.BlockedByClient && one != nil && one.Draining {
+			r.Commands = append(r.Commands, FinishRemoval{Broker: one.ID})
+		}
+	}
 	for _, m := range r.Plan.DiskMoves {
 		one := img.broker(m.Broker)
+		if report := b.reportOf(one); report != nil {
+			report.ordered = true
+		}
 		move := wire.LogMove{TopicPartition: m.TopicPartition, To: string(one.Directories[m.To-1].ID), Rate: m.BytesPerSecond}
 		r.Orders = append(r.Orders, Order{Broker: one.ID, Incarnation: one.Incarnation, Move: move})
 	}

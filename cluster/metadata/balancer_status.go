@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +20,12 @@ func (r *Round) Status() wire.Balance {
 	s.Next, s.NextLeftOut = shortened(s.Next, s.NextLeftOut)
 	starting := slices.ContainsFunc(in.Brokers, func(b balance.Broker) bool { return !b.Gone && !b.Draining && b.ReportedAt.IsZero() })
 	s.Even = plan.Even && !starting && len(s.Running) == 0
+	for _, b := range s.Brokers {
+		if b.Draining && b.Has.Replicas == 0 && !s.NeedsUpgrade {
+			why := fmt.Sprintf("broker %d has no replicas any more: the controller removes it after a minute", b.Broker)
+			s.Even, s.Blockers = false, append(s.Blockers, wire.BalanceBlocker{Kind: string(balance.BlockedBySettle), Why: why})
+		}
+	}
 	return s
 }
 

@@ -3,6 +3,7 @@ package metadata
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +78,9 @@ func TestTimeOfOutageDoesNotCountTowardsGone(t *testing.T) {
 	c.fence(false, 4)
 	c.wait(b, goneTime-time.Second)
 	c.expectGone("soon after the outage")
+	if left := b.goneIn(c.img.broker(5), goneTime, b.down[location{broker: 5}].Add(time.Second)); left != goneTime-time.Second {
+		t.Errorf("time until broker 5 is gone = %s, want %s", left, goneTime-time.Second)
+	}
 	c.wait(b, time.Second)
 	c.expectGone("long after the outage", 5, 6)
 	c.fence(true, 4)
@@ -127,6 +131,11 @@ func TestReportsAreDueWhenMissingOldOrFromBeforeChangeOfConfiguration(t *testing
 	expect("after a change of the configuration", 1, 2)
 	c.env.Now = c.env.Now.Add(time.Minute)
 	expect("after a minute", 1, 2)
+	b.reports[1].Dirs = []wire.DirSizes{{Size: 100, Free: 20}}
+	b.reports[2].ordered = true
+	expect("after an order", 2)
+	c.env.Now = c.env.Now.Add(maxRoundInterval)
+	expect("in the next round, with a disk that is nearly full", 1)
 }
 
 func TestInputAndStatusHaveSizesFromReports(t *testing.T) {
@@ -211,6 +220,9 @@ func TestControllerRemovesDrainedBrokerUnlessClientDoesOrCancels(t *testing.T) {
 		t.Errorf("commands while a client may still complete the removals = %+v, want none", early)
 	}
 	round := b.Round(c.img, c.env.Now.Add(removalGrace))
+	if s := round.Status(); s.Even || !slices.ContainsFunc(s.Blockers, func(b wire.BalanceBlocker) bool { return strings.HasPrefix(b.Why, "broker 2 has no") }) {
+		t.Errorf("status = %+v, want a cluster that waits for the removal of broker 2", s)
+	}
 	c.do(RemoveBroker{Broker: 3, Cancel: true})
 	for _, command := range round.Commands {
 		c.do(command)
@@ -219,6 +231,24 @@ func TestControllerRemovesDrainedBrokerUnlessClientDoesOrCancels(t *testing.T) {
 		t.Errorf("brokers = %+v, want broker 2 removed, and broker 3 kept", c.img.Brokers())
 	}
 }
+
+func TestControllerDrainsReplicaThatClientIsAdding(t *testing.T) {
+	c, b := newCluster(t, 5), new(Balancer)
+	id := c.unpinned()
+	c.mustReassign(1, 2, 4)
+	c.do(applied{c.img.broker(4).draining(true)}) // as if the request had had too many other partitions to move
+	for _, command := range b.Round(c.img, c.env.Now).Commands {
+		c.do(command)
+	}
+	if p := c.partition(id, 0); slices.Contains(p.Replicas, 4) && !slices.Contains(p.Removing, 4) {
+		t.Errorf("partition = %+v, want broker 4 to leave it", p)
+	}
+}
+
+// applied is a command that writes its records.
+type applied []Record
+
+func (a applied) Decide(*Image, Env) Decision { return Decision{Records: a} }
 
 func TestPreviewFailsLikeTheRemoval(t *testing.T) {
 	c, b := newCluster(t, 4), new(Balancer)

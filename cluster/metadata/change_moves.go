@@ -7,13 +7,14 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// ChangeMoves begins and cancels moves of the planner. The planner works on an older image than the controller, so the command
+// ChangeMoves begins, cancels and speeds up moves of the planner. The planner works on an older image than the controller, so the command
 // skips each move whose conditions have changed since then. The next round plans it again. The reply is the number of moves that
 // have begun or were canceled.
 type ChangeMoves struct {
 	Index  uint64 // index of the image for which the planner has made the plan
 	Begin  []balance.Move
 	Cancel []balance.Cancel
+	Faster []balance.Faster
 }
 
 // Decide implements Command.
@@ -54,7 +55,14 @@ func (c ChangeMoves) Decide(img *Image, env Env) Decision {
 			table.Set = append(table.Set, move)
 		}
 	}
-	if len(changes) == 0 {
+	for _, faster := range c.Faster {
+		_, p, ok := planned(faster.TopicPartition, faster.Epoch)
+		if move, own := img.balancing.moves.find(atMove(p.ref())); ok && own {
+			move.Rate, move.Budget = faster.BytesPerSecond, img.budgetOf(&move)
+			table.Set = append(table.Set, move)
+		}
+	}
+	if len(changes)+len(table.Set) == 0 {
 		return Decision{Reply: 0}
 	}
 	return Decision{Records: append(partitionsChanged(changes), &table), Reply: len(changes)}

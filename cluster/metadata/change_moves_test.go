@@ -105,6 +105,25 @@ func TestEventOfLeaderThatHasMovedBlamesNoSlowReplica(t *testing.T) {
 	}
 }
 
+func TestRunningMoveGetsHigherRateWithoutEvent(t *testing.T) {
+	c := newCluster(t, 4)
+	id := c.unpinned()
+	faster := func() ChangeMoves {
+		return ChangeMoves{Index: c.img.Index(), Faster: []balance.Faster{
+			{TopicPartition: wire.TopicPartition{Topic: id}, Epoch: c.partition(id, 0).PartitionEpoch, BytesPerSecond: 4000},
+		}}
+	}
+	c.decide(faster())
+	c.expectRate(id, 0)
+	c.decide(c.plan(id, balance.Shares, 3, 4))
+	events := len(c.img.Events())
+	c.decide(faster())
+	c.expectRate(id, 4000)
+	if all := c.img.Events(); len(all) != events {
+		t.Errorf("events = %+v, want no new one", all)
+	}
+}
+
 func TestControllerRefusesPlanThatIsOutOfDate(t *testing.T) {
 	for name, meanwhile := range map[string]func(c *cluster, id wire.TopicID){
 		"partition has changed": func(c *cluster, id wire.TopicID) { c.mustJoin(id, 1, 2) },

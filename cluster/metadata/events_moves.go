@@ -34,8 +34,11 @@ func (n *noting) moves(records []Record) {
 		m, _ := running.find(atMove(ref))
 		n.addMove(wire.EventMoveCanceled, ref, m.To, n.whyCanceled(ref))
 	}
+	reordered := len(changes) - len(table.Dropped)
 	for i := range table.Set {
-		if m := &table.Set[i]; n.plans() {
+		m := &table.Set[i]
+		if _, begun := running.find(atMove(m.PartitionRef)); !begun { // otherwise only the rate changes
+			reordered--
 			n.addMove(wire.EventMoveBegan, m.PartitionRef, m.To, replaces(m)+", because "+m.Reason)
 		}
 	}
@@ -46,7 +49,7 @@ func (n *noting) moves(records []Record) {
 			n.addMove(wire.EventMoveEnded, m.PartitionRef, m.To, replaces(&m))
 		}
 	}
-	if reordered := len(changes) - len(table.Set) - len(table.Dropped); n.plans() && reordered > 0 {
+	if n.plans() && reordered > 0 {
 		n.add(wire.EventReordered, wire.NoBroker, "the preferred leaders were not evenly distributed")
 		n.events[len(n.events)-1].Partitions = reordered
 	}

@@ -115,8 +115,9 @@ func (r *MovesChanged) apply(d *draft) error {
 		if !d.runs(m) {
 			return mismatch("partition %d of topic %d has no new replica on broker %d", m.Partition, m.Topic, m.To)
 		}
+		_, begun := table.find(atMove(m.PartitionRef))
 		*table = table.with(*m, atMove(m.PartitionRef))
-		if m.From == m.To { // the old log may have failed, or been damaged, before its whole directory failed
+		if m.From == m.To && !begun { // the old log may have failed, or been damaged, before its whole directory failed
 			if b := *d.broker(m.To); b.dropReplicas(func(ref PartitionRef) bool { return ref == m.PartitionRef }) {
 				d.setBroker(&b)
 			}
@@ -187,7 +188,7 @@ func (img *Image) balancingFields(f *codec) {
 	number(f, &b.clientMovedAt)
 	number(f, &b.changedAt)
 	list(f, &marks, func(m *brokerMarks, f *codec) {
-		f.structure(m.BrokerMarked.fields)
+		f.structure(m.fields)
 		number(f, &m.drainRate)
 	})
 	if !f.reads() {

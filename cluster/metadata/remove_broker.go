@@ -18,7 +18,7 @@ import (
 // is too old for the planner, and otherwise those of partitions that a client is reassigning.
 type RemoveBroker struct {
 	Broker wire.BrokerID
-	Cancel bool  // keep the broker in the cluster; replicas that are already moving to other brokers continue to move
+	Cancel bool  // keep the broker in the cluster; the planner then cancels the moves of the drain
 	Rate   int64 // new value of Registration.DrainRate; 0 keeps the present one
 }
 
@@ -82,17 +82,16 @@ func (b *broker) draining(is bool) *BrokerChanged {
 	return &BrokerChanged{Broker: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: b.ShuttingDown, Draining: is}
 }
 
-// FinishRemoval removes a draining broker that has no replicas any more, if no client does. Unlike RemoveBroker, it never begins a
-// removal, so it cannot undo a cancellation. The reply is nil.
+// FinishRemoval continues the removal of a draining broker, if no client does. Unlike RemoveBroker, it never begins a removal, so
+// it cannot undo a cancellation. The reply is nil.
 type FinishRemoval struct{ Broker wire.BrokerID }
 
 // Decide implements Command.
 func (c FinishRemoval) Decide(img *Image, env Env) Decision {
-	b := img.broker(c.Broker)
-	if b == nil || !img.removable(b, env) || img.validateRemoval(b) != nil {
+	if b := img.broker(c.Broker); b == nil || !b.Draining {
 		return Decision{}
 	}
-	return Decision{Records: []Record{&BrokerRemoved{Broker: b.ID, Epoch: b.Epoch}}}
+	return Decision{Records: RemoveBroker{Broker: c.Broker}.Decide(img, env).Records}
 }
 
 // removable reports whether the removal of a broker can be completed. The first RemoveBroker only sets Draining. Then another broker

@@ -45,7 +45,7 @@ func (b *balancer) absence(one *machine) {
 	w := b.w
 	d, several := w.Between(goneTime/2, 4*goneTime), w.Chance(25)
 	for _, m := range w.machines {
-		if m.process == nil || m != one && !(several && w.Chance(40)) {
+		if m.process == nil || m != one && (!several || !w.Chance(40)) {
 			continue
 		}
 		m.stop("is switched off")

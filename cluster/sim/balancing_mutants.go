@@ -117,7 +117,8 @@ func (b *balancer) mutateRound(img *metadata.Image, round *metadata.Round) {
 		_, ok := cmd.(metadata.ChangeMoves)
 		return ok
 	})
-	round.Commands = append(round.Commands, metadata.ChangeMoves{Index: img.Index(), Begin: round.Plan.Begin, Cancel: round.Plan.Cancel})
+	plan := &round.Plan
+	round.Commands = append(round.Commands, metadata.ChangeMoves{Index: img.Index(), Begin: plan.Begin, Cancel: plan.Cancel, Faster: plan.Faster})
 }
 
 func (b *balancer) markFencedAsGone(img *metadata.Image) (c metadata.MarkBrokers) {

@@ -144,6 +144,14 @@ func (t *balancingTruth) checkMoves(c *metadata.ChangeMoves, planned, before, af
 			t.w.Violate("a move %s: %v", problem, *m)
 		}
 	}
+	for _, m := range after.Moves() {
+		faster := func(f balance.Faster) bool { return f.Partition == m.Partition }
+		if slices.ContainsFunc(c.Faster, faster) && !slices.Contains(before.Moves(), m) {
+			if problem := t.excess(m.Partition, m.To, planned, after); problem != "" {
+				t.w.Violate("a higher rate %s: %+v", problem, m)
+			}
+		}
+	}
 }
 
 func (t *balancingTruth) count(m *balance.Move) {
@@ -180,29 +188,39 @@ func (t *balancingTruth) racksOf(ids []wire.BrokerID) int {
 	return len(racks)
 }
 
-// overload returns which rate or disk a move overloads, or "".
-func (t *balancingTruth) overload(m *balance.Move, planned, after *metadata.Image) string {
-	leaderOf := func(partition int32) wire.BrokerID {
-		state, _ := planned.Partition(t.w.topic, partition)
-		return state.Leader
-	}
-	leader := leaderOf(m.Partition)
+// excess returns which rate the move of a partition exceeds together with the other moves, or "".
+func (t *balancingTruth) excess(partition int32, to wire.BrokerID, planned, after *metadata.Image) string {
+	leader := t.leaderIn(planned, partition)
 	var sent, received int64
 	for _, running := range after.Moves() {
 		rate := running.Rate
 		if running.Goal <= balance.Drain {
 			rate /= 2
 		}
-		if leaderOf(running.Partition) == leader {
+		if t.leaderIn(planned, running.Partition) == leader {
 			sent += rate
 		}
-		if running.To == m.To && leaderOf(running.Partition) != wire.NoBroker {
+		if running.To == to && t.leaderIn(planned, running.Partition) != wire.NoBroker {
 			received += rate
 		}
 	}
 	if max(sent, received) > moveBudget {
 		return fmt.Sprintf("lets its leader send %d, and its target receive %d bytes per second", sent, received)
 	}
+	return ""
+}
+
+func (t *balancingTruth) leaderIn(img *metadata.Image, partition int32) wire.BrokerID {
+	state, _ := img.Partition(t.w.topic, partition)
+	return state.Leader
+}
+
+// overload returns which rate or disk a move overloads, or "".
+func (t *balancingTruth) overload(m *balance.Move, planned, after *metadata.Image) string {
+	if problem := t.excess(m.Partition, m.To, planned, after); problem != "" {
+		return problem
+	}
+	leader := t.leaderIn(planned, m.Partition)
 	if t.grownAt > 0 && t.grownAt >= min(t.reportTaken[m.To-1], t.reportTaken[leader-1])-5*time.Second { // the plan may have used the reports before
 		return ""
 	}

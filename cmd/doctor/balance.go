@@ -32,7 +32,7 @@ func checkBalance(b *wire.Balance) (findings []Finding) {
 	if !b.ModeSet && !b.NeedsUpgrade && len(b.Brokers) > 1 {
 		findings = append(findings, Finding{
 			Subject: "balance", Mend: allowAllMoves, Advice: true,
-			Problem: "balance.mode is off since the upgrade, so new brokers stay empty, and the replicas of lost brokers are not rebuilt; " +
+			Problem: "balance.mode is not set, as after an upgrade, so new brokers stay empty, and lost replicas are not rebuilt; " +
 				"\"troupe cluster balance\" shows what would move, and balance.mode=off ends this advice",
 		})
 	}

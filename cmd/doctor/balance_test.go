@@ -31,7 +31,7 @@ func TestCheckClusterFindsUnevenBrokersAndTheirCause(t *testing.T) {
 		"small cluster": {func(b *wire.Balance) { b.Brokers[0].Has.Bytes, b.Brokers[0].Share.Bytes = 900<<20, 1<<20 }, "", ""},
 		"many replicas": {func(b *wire.Balance) { b.Brokers[0].Has.Replicas = 120 }, "it has 120 replicas, and its share is 100", "troupe cluster balance"},
 		"cordoned":      {func(b *wire.Balance) { b.Brokers[0].Share = wire.BrokerLoad{} }, "", ""},
-		"upgraded":      {func(b *wire.Balance) { b.Mode, b.ModeSet = "off", false }, "off since the upgrade", "balance.mode=full"},
+		"upgraded":      {func(b *wire.Balance) { b.Mode, b.ModeSet = "off", false }, "as after an upgrade", "balance.mode=full"},
 		"off by choice": {func(b *wire.Balance) { b.Mode = "off" }, "", ""},
 		"single broker": {func(b *wire.Balance) { b.Mode, b.ModeSet, b.Brokers = "off", false, b.Brokers[:1] }, "", ""},
 		"no room": {

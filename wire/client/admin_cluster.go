@@ -130,7 +130,7 @@ func (cl *Client) RemoveBrokerThrottled(ctx context.Context, id int32, bytesPerS
 	return cl.removeBroker(ctx, &wire.RemoveBroker{Broker: wire.BrokerID(id), Rate: bytesPerSecond})
 }
 
-// KeepBroker cancels RemoveBroker. Replicas that are already moving continue to move.
+// KeepBroker cancels RemoveBroker. The controller cancels the copies that have not ended; before finish-upgrade, they continue.
 func (cl *Client) KeepBroker(ctx context.Context, id int32) error {
 	_, err := cl.removeBroker(ctx, &wire.RemoveBroker{Broker: wire.BrokerID(id), Cancel: true})
 	return err
