@@ -29,12 +29,8 @@ type chaosFlags struct {
 	tokenFile string // file with the chaos token for --cluster, or ""
 }
 
-func newChaos(std streams) *cobra.Command {
-	f := chaosFlags{cfg: chaos.DefaultConfig()}
-	cmd := &cobra.Command{
-		Use:   "chaos",
-		Short: "Inject faults into a test cluster, and check that no record is lost",
-		Long: `Chaos starts three brokers in a temporary directory. Two client libraries write and read continuously while
+func chaosHelp() string {
+	return `Chaos starts three brokers in a temporary directory. Two client libraries write and read continuously while
 chaos kills, stops and restarts brokers and actors at random. At the end it repairs the cluster, reads
 everything, and compares the replicas on the disks. No acknowledged record may be lost, duplicated,
 reordered or moved to another offset. In addition, a test program consumes orders, and produces a transfer between
@@ -59,7 +55,15 @@ The faults are:
 ` + listKinds() + `
 Most faults hit one broker. An aim says which broker a fault hits, and when:
 ` + listAims() + `
-The same seed gives the same plan, but not exactly the same run.`,
+The same seed gives the same plan, but not exactly the same run.`
+}
+
+func newChaos(std streams) *cobra.Command {
+	f := chaosFlags{cfg: chaos.DefaultConfig()}
+	cmd := &cobra.Command{
+		Use:   "chaos",
+		Short: "Inject faults into a test cluster, and check that no record is lost",
+		Long:  chaosHelp(),
 		Example: `  troupe chaos
   troupe chaos --duration 10m --seed 42
   troupe chaos --faults kill,all --json | jq .verdict

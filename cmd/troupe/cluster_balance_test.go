@@ -80,7 +80,8 @@ func unevenCluster() wire.Balance {
 		},
 		Next: []wire.BalanceMove{{Topic: "orders", Goal: wire.GoalRoom, Why: "a disk is full", From: one, To: one, ToDir: "/disk2", Bytes: 5 << 19, Left: 5 << 19}},
 		Blockers: []wire.BalanceBlocker{
-			{Kind: "no-room", Alarming: true, Why: "no disk has room for orders/7"}, {Kind: "settle", Why: "the brokers are not steady", Wait: 90 * time.Second},
+			{Kind: "no-room", Alarming: true, Why: "no disk has room for orders/7"},
+			{Kind: "settle", Why: "the brokers are not steady", Wait: 90 * time.Second},
 			{Kind: "mode", Why: "the mode forbids moves"},
 		},
 	}
@@ -235,6 +236,12 @@ func TestFourthBrokerTakesItsShareAndIsDrainedAgain(t *testing.T) {
 
 	if text := must(t, "", "cluster", "remove-broker", "4", "--dry-run", bootstrap); strings.Count(text, "orders/") != replicas {
 		t.Errorf("remove-broker --dry-run =\n%s\nwant %d moves", text, replicas)
+	}
+	if dry := fromJSON[balanceJSON](t, must(t, "", "cluster", "remove-broker", "4", "--dry-run", "--json", bootstrap)); len(dry.Next) != replicas {
+		t.Errorf("moves of remove-broker --dry-run --json = %+v, want %d", dry.Next, replicas)
+	}
+	if got := inProcess(t, "", "cluster", "config", "set", "cordoned.log.dirs=/mistyped", "--broker=4", bootstrap); !strings.Contains(got.err, "INVALID_CONFIG") {
+		t.Errorf("cordon with a wrong path: exit code = %d, messages = %q; want INVALID_CONFIG", got.code, got.err)
 	}
 	if state := fromJSON[clusterJSON](t, must(t, "", "cluster", "describe", "--json", bootstrap)).Brokers[3].State; state != "online" {
 		t.Errorf("state of the broker after the dry run = %s, want online", state)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -22,6 +23,7 @@ const removalInterval = time.Second
 // removeFlags are the flags of troupe cluster remove-broker.
 type removeFlags struct {
 	yes, cancel, dryRun bool
+	asJSON              bool
 	throttle            int64
 	timeout             time.Duration
 }
@@ -50,6 +52,7 @@ func newClusterRemoveBroker(std streams, bootstrap *string) *cobra.Command {
 	yesFlag(set, &f.yes)
 	set.BoolVar(&f.cancel, "cancel", false, "cancel a removal, and keep the broker")
 	set.BoolVar(&f.dryRun, "dry-run", false, "show what would move where, and change nothing")
+	set.BoolVar(&f.asJSON, "json", false, "with --dry-run, write JSON as \"troupe cluster balance --json\" does")
 	sizeFlag(set, &f.throttle, "throttle", 0, "maximum `bytes` a second that the whole removal copies, as in 20MB")
 	timeoutFlag(set, &f.timeout, time.Hour)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -59,6 +62,8 @@ func newClusterRemoveBroker(std streams, bootstrap *string) *cobra.Command {
 			return usagef("%s is not a broker id; \"troupe cluster describe\" shows the ids", args[0])
 		case f.cancel && (f.dryRun || f.throttle != 0):
 			return usagef("--cancel works without --dry-run and --throttle")
+		case f.asJSON && !f.dryRun:
+			return usagef("--json works only with --dry-run")
 		case f.throttle < 0:
 			return usagef("--throttle %d: write bytes a second, from 1 up", f.throttle)
 		}
@@ -84,12 +89,15 @@ func (f *removeFlags) run(ctx context.Context, std streams, out io.Writer, c *cl
 		if err := c.KeepBroker(ctx, id); err != nil {
 			return explain(err, hintForBroker(err))
 		}
-		_, err := fmt.Fprintf(out, "broker %d stays in the cluster; partitions that are moving to other brokers continue to move\n", id)
+		_, err := fmt.Fprintf(out, "broker %d stays in the cluster; replicas that have moved to other brokers stay there\n", id)
 		return err
 	case f.dryRun:
 		preview, err := c.PreviewRemoval(ctx, id)
 		if err != nil {
 			return explain(err, hintForBroker(err))
+		}
+		if f.asJSON {
+			return writeJSON(out, newBalanceJSON(preview))
 		}
 		return printRemoval(out, preview, id, f.throttle)
 	case f.throttle > 0:
@@ -122,7 +130,11 @@ func printRemoval(w io.Writer, preview *client.Balance, id int32, throttle int64
 		has = b.Has
 	}
 	text := fmt.Sprintf("the removal of broker %d would move %s with %s", id, plural(int64(has.Replicas), "replica"), amount.Size(has.Bytes))
-	if least, known := (&client.BalanceMove{Left: has.Bytes, Rate: throttle}).TimeLeft(); known {
+	paced := has.Bytes
+	for i := range preview.Next {
+		paced = max(paced, balance.Slots*preview.Next[i].Bytes) // a move gets at most the rate of one slot
+	}
+	if least, known := (&client.BalanceMove{Left: paced, Rate: throttle}).TimeLeft(); known {
 		text += ", and take at least " + timeText(least)
 	}
 	if _, err := fmt.Fprintln(w, text+blockerLines(preview.Blockers)); err != nil {

@@ -35,7 +35,7 @@ func (cl *Client) alterConfigs(ctx context.Context, resource ConfigResource, cha
 	var err error
 	// A broker itself changes its log levels and the certificates of its listeners. Any broker can change the other settings.
 	ofListener := slices.ContainsFunc(changes, func(c ConfigChange) bool { return strings.HasPrefix(c.Name, "listener.name.") })
-	if resource.Type == wire.ConfigBrokerLogger || belongsToBroker(resource) && ofListener {
+	if resource.Type == wire.ConfigBrokerLogger || belongsToBroker(resource) && (ofListener || cl.checksPaths(ctx, resource, changes)) {
 		var addrs map[string]string
 		var reply wire.ErrorsReply
 		if addrs, err = cl.brokerAddrs(ctx); err == nil {
@@ -54,6 +54,15 @@ func (cl *Client) alterConfigs(ctx context.Context, resource ConfigResource, cha
 		return fmt.Errorf("alter configurations of %q: %w", resource.Name, err)
 	}
 	return nil
+}
+
+// checksPaths reports whether the changes cordon directories of a broker that runs. Only that broker can tell a mistyped path.
+func (cl *Client) checksPaths(ctx context.Context, broker ConfigResource, changes []ConfigChange) bool {
+	if !slices.ContainsFunc(changes, func(c ConfigChange) bool { return c.Name == "cordoned.log.dirs" }) {
+		return false
+	}
+	addrs, err := cl.brokerAddrs(ctx)
+	return err == nil && addrs[broker.Name] != ""
 }
 
 // belongsToBroker reports whether only one broker can describe the resource: the broker whose id is the name of the resource.
