@@ -134,6 +134,9 @@ func (r *balanceRun) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for i, calm := range r.Load.History.Series(steady.begun, steady.ended, steady.ended-steady.begun) {
+		r.report.Latencies[i].After = calm.Intervals[0].P99
+	}
 	restart, err := r.phase(ctx, "restart", func(ctx context.Context) error {
 		if err := r.restartAll(ctx); err != nil {
 			return err
@@ -186,7 +189,7 @@ func (r *balanceRun) measureJoin(ctx context.Context, before *phase) error {
 	calm := r.Load.History.Series(before.begun, before.ended, before.ended-before.begun)
 	to := join.lastChange + watchEvery
 	for i, busy := range r.Load.History.Series(join.firstChange, to, to-join.firstChange) {
-		r.report.Latencies = append(r.report.Latencies, clientLatency{busy.Client, calm[i].Intervals[0].P99, busy.Intervals[0].P99})
+		r.report.Latencies = append(r.report.Latencies, clientLatency{Client: busy.Client, Before: calm[i].Intervals[0].P99, During: busy.Intervals[0].P99})
 	}
 	return nil
 }

@@ -54,12 +54,17 @@ type amount struct {
 // distance returns how much the broker has above its share, as a part of the share.
 func (a amount) distance() float64 { return float64(a.Has)/a.Share - 1 }
 
-// clientLatency has the 99th percentile of the time to an acknowledgement, before the join and during its moves.
+// clientLatency has the 99th percentile of the time to an acknowledgement, before the join, during its moves, and afterwards.
 type clientLatency struct {
 	Client string        `json:"client"`
 	Before time.Duration `json:"p99_before_ns"`
 	During time.Duration `json:"p99_during_ns"`
+	After  time.Duration `json:"p99_after_ns"`
 }
+
+// ratio compares the time during the moves with the better one of the calm phases. The disk may still be busy with the filling
+// of the topics in the first phase, which would flatter the moves.
+func (l clientLatency) ratio() float64 { return float64(l.During) / float64(min(l.Before, l.After)) }
 
 func sharesOf(c *testbed.Cluster, placed placement, sizes logSizes) []brokerShare {
 	shares := make([]brokerShare, len(c.Members))
@@ -94,8 +99,8 @@ func (r *balanceReport) write(w io.Writer) {
 		r.Copied/1e6, r.Moves, short(r.Took), float64(r.Copied)/float64(r.Necessary), r.Necessary/1e6)
 	fmt.Fprintf(w, "replicas that left an ISR during the moves\t%d\n", r.LeftISR)
 	for _, l := range r.Latencies {
-		fmt.Fprintf(w, "p99 of produce with %s\t%s before, %s during the moves: %.2f times as long\n",
-			l.Client, short(l.Before), short(l.During), float64(l.During)/float64(l.Before))
+		fmt.Fprintf(w, "p99 of produce with %s\t%s before, %s after, %s during the moves: %.2f times the lower one\n",
+			l.Client, short(l.Before), short(l.After), short(l.During), l.ratio())
 	}
 	fmt.Fprintf(w, "failed records\t%d of %d\n", r.Failed, r.Sent)
 	fmt.Fprintf(w, "partitions that moved under steady load\t%d\n", r.MovedSteady)
