@@ -225,7 +225,8 @@ func TestMoveGainsOnLogEndByLowerOfItsRateAndOperatorsRate(t *testing.T) {
 				cl := startCluster(t, 3)
 				defer cl.end()
 				topic := cl.createOrdersOn(1)
-				cl.any().alter(allBrokersConfig, "balance.mode=full", fmt.Sprint("leader.replication.throttled.rate=", rates.operator))
+				cl.any().alter(allBrokersConfig, "balance.mode=full", fmt.Sprint("leader.replication.throttled.rate=", rates.operator),
+					fmt.Sprint("balance.bytes.per.second=", balance.Slots*rates.move)) // the planner would raise a rate below one slot
 				cl.copyWhileGrowing(topic, 500_000, func() { cl.moveOrdersToThird(topic, rates.move) })
 				cl.await("broker 3 has the only replica", func() bool {
 					p, _ := cl.any().View().Partition(topic, 0)
