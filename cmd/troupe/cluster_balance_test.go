@@ -254,6 +254,25 @@ func TestFourthBrokerTakesItsShareAndIsDrainedAgain(t *testing.T) {
 	}
 }
 
+func TestClientCordonsBrokerThatIsDown(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	brokers, bootstrap := startThree(t)
+	_ = brokers[2].cmd.Process.Kill()
+	_ = brokers[2].cmd.Wait()
+	c, err := client.New(brokers[0].ready["kafka"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for fromJSON[clusterJSON](t, must(t, "", "cluster", "describe", "--json", bootstrap)).Brokers[2].State != "fenced" {
+		time.Sleep(50 * time.Millisecond)
+	}
+	if err := c.AlterConfigs(t.Context(), client.BrokerConfigs("3"), client.Set("cordoned.log.dirs", "*")); err != nil {
+		t.Errorf("cordon of a broker that is down = %v, want no error", err)
+	}
+}
+
 func TestReassignedTopicIsPinnedUntilRelease(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

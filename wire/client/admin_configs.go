@@ -61,8 +61,10 @@ func (cl *Client) checksPaths(ctx context.Context, broker ConfigResource, change
 	if !slices.ContainsFunc(changes, func(c ConfigChange) bool { return c.Name == "cordoned.log.dirs" }) {
 		return false
 	}
-	addrs, err := cl.brokerAddrs(ctx)
-	return err == nil && addrs[broker.Name] != ""
+	cluster, err := cl.DescribeCluster(ctx)
+	return err == nil && slices.ContainsFunc(cluster.Brokers, func(b wire.ClusterBroker) bool {
+		return strconv.Itoa(int(b.ID)) == broker.Name && b.Standing.Serves()
+	})
 }
 
 // belongsToBroker reports whether only one broker can describe the resource: the broker whose id is the name of the resource.
