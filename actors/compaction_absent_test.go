@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // put appends a record to the first partition of a topic, and waits until it is committed. A nil value is a tombstone.
@@ -122,6 +123,7 @@ func (cl *cluster) expectNoMissedDeletions(id wire.BrokerID, topic wire.TopicID)
 }
 
 func TestReplicaThatMissedTombstonesAndMarkersIsRefilled(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 3)
 		defer cl.end()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // startInRacks starts one broker for each letter, in the rack with that name.
@@ -28,6 +29,7 @@ func (cl *cluster) expectRackWarnings(want ...string) {
 }
 
 func TestClusterSurvivesLossOfOneRackAfterAnother(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		cl := startInRacks(t, "aabbcc")
 		defer cl.end()

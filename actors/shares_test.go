@@ -389,6 +389,7 @@ func TestRecordWaitsForTheTimeInItsHeader(t *testing.T) {
 // The stored state of the group has only the later record. The window that the leader opens from this state reaches beyond
 // the delayed records, although the leader has not read their headers yet.
 func TestRecordStillWaitsAfterStateIsReadAgain(t *testing.T) {
+	slow.Test(t)
 	for _, cause := range []string{"restart", "idle group"} {
 		t.Run(cause, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

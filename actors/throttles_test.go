@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 const (
@@ -80,6 +81,7 @@ func (cl *cluster) bytesOnThird() (n int64) {
 }
 
 func TestThrottlesLimitSumOfAllPartitions(t *testing.T) {
+	slow.Test(t)
 	const rate = 1_000_000
 	for name, configure := range map[string]func(*testBroker){
 		"one follower": func(c *testBroker) {
@@ -194,6 +196,7 @@ func (cl *cluster) copyWhileGrowing(topic wire.TopicID, rate float64, begin func
 }
 
 func TestThrottledCopyCatchesUpWithLogThatGrowsFasterThanRate(t *testing.T) {
+	slow.Test(t)
 	for _, rate := range []string{"leader.replication.throttled.rate=500000", "follower.replication.throttled.rate=500000"} {
 		t.Run(rate, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -215,6 +218,7 @@ func TestThrottledCopyCatchesUpWithLogThatGrowsFasterThanRate(t *testing.T) {
 }
 
 func TestMoveGainsOnLogEndByLowerOfItsRateAndOperatorsRate(t *testing.T) {
+	slow.Test(t)
 	for name, rates := range map[string]struct{ move, operator int64 }{
 		"own rate":        {500_000, metadata.Unthrottled},
 		"lower own rate":  {500_000, 5_000_000},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // The tests in this file change one file that the log derives from its batches, while the log is closed. Afterwards the
@@ -148,6 +149,7 @@ func expectSameLines(t *testing.T, got, want string) {
 }
 
 func TestWrongDerivedFileChangesNoAnswer(t *testing.T) {
+	slow.Test(t)
 	original, files, older := derivedLog(t)
 	want := answersOf(t, original, files)
 	for name, content := range files {

@@ -117,6 +117,7 @@ func TestFullConsumerGroupRejectsNewMembers(t *testing.T) {
 }
 
 func TestTargetAssignmentOfMemberIsLimitedToRecordSize(t *testing.T) {
+	slow.Test(t)
 	h := newConsumerHarness(t, map[string]int{"t": 5000, "u": 5000})
 	h.configure(func(c *Config) { c.MaxRecordBytes = 16 << 10 })
 	m := h.client("m", "t", "u").join()

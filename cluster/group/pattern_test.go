@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // manyTopics returns a cluster with n topics, some of which match expensivePattern. The others have the longest allowed
@@ -176,6 +177,7 @@ func listPattern(n int, format string) (topics map[string]int, pattern string) {
 }
 
 func TestPatternWithListOfNamesSelectsThem(t *testing.T) {
+	slow.Test(t)
 	for _, format := range []string{"%s", "(^%s$)", ".*(?:%s).*", `%s(\.[a-z]{1,32})?`} {
 		for _, n := range []int{40, 400} {
 			topics, text := listPattern(n, format)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 var thorough = flag.Bool("thorough", false, "damage every kind of file in every way, not only some of them")
@@ -197,6 +199,7 @@ var usualRows = []string{
 //
 //	go test ./cmd/node -thorough -run 'OneDamagedDisk/oldest.log/deleted/others-run'
 func TestOneDamagedDiskNeverOverrulesIntactReplicas(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	base := newShopFixture(t)
 	var sample diskHistory

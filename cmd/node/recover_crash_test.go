@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // recoverOnce runs the recovery of a broker with two directories. If a power cut interrupts the recovery, it returns an error.
@@ -67,11 +68,13 @@ func namesIn(t *testing.T, disk *crashfs.FS, dir, prefix string) (names []string
 }
 
 func TestRecoveryContinuesAfterPowerCut(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	cutPowerDuringRecovery(t, founded(t, "/a", "/b"), rand.New(rand.NewPCG(12, 1)))
 }
 
 func TestRecoveryOfDamagedLogContinuesAfterPowerCut(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	base := founded(t, "/a", "/b")
 	n, err := node.Start(t.Context(), localConfig("/a", "/b"), node.Options{FS: base}) // adds entries to the log

@@ -161,6 +161,7 @@ func TestCopiesBecomeNewClusterBesideOriginal(t *testing.T) {
 }
 
 func TestNewClusterIsFinishedAfterPowerCut(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	base, rng := founded(t, "/a", "/b"), rand.New(rand.NewPCG(27, 2))
 	old := survey(t, base).Found.ClusterID
