@@ -348,7 +348,13 @@ func (d *Dir) sleep(pause time.Duration) bool {
 }
 
 // Close closes all logs, writes the checkpoints and releases the lock. The appenders must have stopped.
-func (d *Dir) Close() error {
+func (d *Dir) Close() error { return d.close((*Log).Close) }
+
+// CloseInUse is like Close, for a directory whose appenders may not have stopped. It saves no snapshots of producers, because an
+// appender may be changing their state.
+func (d *Dir) CloseInUse() error { return d.close(func(l *Log) error { return l.closeWith(nil) }) }
+
+func (d *Dir) close(closeLog func(*Log) error) error {
 	if d.closing.Swap(true) {
 		return nil
 	}
@@ -357,7 +363,7 @@ func (d *Dir) Close() error {
 	d.background.Wait()
 	d.keeper.tick() // finish the work that was requested while the logs were open
 	open := d.openLogs()
-	errs := inParallel(len(open), closeConcurrency, func(i int) error { return open[i].Close() })
+	errs := inParallel(len(open), closeConcurrency, func(i int) error { return closeLog(open[i]) })
 	d.keeper.tick()
 	d.syncer.stop()
 	return errors.Join(d.Err(), errors.Join(errs...), d.lock.Close())

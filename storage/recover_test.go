@@ -404,3 +404,21 @@ func TestOnlyLastBatchCanBeTornInSameBoot(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectoryInUseIsClosedWithoutAskingForProducers(t *testing.T) {
+	path, cfg := t.TempDir(), DefaultLogConfig()
+	cfg.Producers = func() []wire.ProducerBatch {
+		t.Error("the state of the producers was read outside of the appender")
+		return nil
+	}
+	d := openDir(t, path)
+	if _, _, err := openLog(t, d, cfg).Append(record.EncodeMarker(wire.ProducerIdentity{}, record.Marker{}, 1), 0); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.CloseInUse(); err != nil {
+		t.Fatal(err)
+	}
+	if end := openLog(t, openDir(t, path), DefaultLogConfig()).EndOffset(); end != 1 {
+		t.Errorf("log end offset after the directory was opened again = %d, want 1", end)
+	}
+}

@@ -99,11 +99,12 @@ func (n *Node) disconnect(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// closeDirectories closes and unlocks log directories.
+// closeDirectories closes and unlocks log directories. Each replica closes its own log. So a log is still open only if its replica
+// has not stopped in time.
 func closeDirectories(dirs []*storage.Dir) error {
 	var errs []error
 	for _, d := range dirs {
-		errs = append(errs, d.Close())
+		errs = append(errs, d.CloseInUse())
 	}
 	return errors.Join(errs...)
 }
