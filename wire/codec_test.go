@@ -108,6 +108,7 @@ func samples() map[string]Message {
 	maps.Copy(all, explainSamples())
 	maps.Copy(all, shareSamples())
 	maps.Copy(all, balanceSamples())
+	maps.Copy(all, backupSamples())
 	return all
 }
 

@@ -10,7 +10,7 @@ package wire
 type Kind uint8
 
 // The kinds of requests from clients. Each has a row in the table in wire/native/requests.go, which also says how to
-// add one. The kind after 63 is 128.
+// add one.
 const (
 	KindFailed           Kind = 0 // only in answers; the body is a Failure
 	KindGreeting         Kind = 1
@@ -84,6 +84,13 @@ const (
 
 	KindBalance       Kind = 62
 	KindReleaseTopics Kind = 63
+
+	KindBackupStatus  Kind = 128
+	KindCreateBackup  Kind = 129
+	KindListBackups   Kind = 130
+	KindVerifyBackup  Kind = 131
+	KindDeleteBackup  Kind = 132
+	KindRestoreBackup Kind = 133
 )
 
 // BetweenBrokers reports whether the kind is in the range that only brokers use.

@@ -59,6 +59,12 @@ const (
 	KindAwaitImage Kind = 100 // only within a Forward
 	KindSizeReport Kind = 101 // only within a Forward
 	KindMoveLog    Kind = 102 // only within a Forward
+
+	// The kinds for backups are only used within a Forward.
+	KindHoldTransactions Kind = 103
+	KindCutPartitions    Kind = 104
+	KindCopyRecords      Kind = 105
+	KindBackupProgress   Kind = 106
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader

@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"fmt"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Step is a step of a Cut.
+type Step int8
+
+// The steps of a Cut, in their order.
+const (
+	// Hold makes every coordinator of transactions stop deciding, and finish the markers of what it has decided. Then each
+	// transaction has all its markers, or none.
+	Hold Step = iota
+	// ReadPositions reads the ends of the topics with the offsets of groups and share groups. They come first, so that no
+	// saved position is ahead of the saved records.
+	ReadPositions
+	// ReadMetadata gets an image with all changes so far. It is the metadata of the backup.
+	ReadMetadata
+	// ReadRecords reads the ends of all other partitions in that image.
+	ReadRecords
+	// Release lets the coordinators go on. Each must confirm that it has held without a break.
+	Release
+	// ConfirmMetadata gets an image again, if there was no transactions topic to hold. There must still be none.
+	ConfirmMetadata
+	// Done means that the cut is valid.
+	Done
+)
+
+// Cut finds an end offset for every partition, so that each transaction has its commit markers below all ends or below
+// none, and no position of a group is above an end. The caller carries out one step after the other:
+//
+//	for cut.Step() != Done {
+//		ask each broker in cut.Requests(), or get a new image if the step reads the metadata
+//		if all have answered without an error: cut.Advance(image)
+//	}
+//
+// After any error, the caller releases the coordinators, and begins a new Cut later.
+type Cut struct {
+	step Step
+	view wire.View
+	held map[wire.BrokerID][]wire.TopicPartition // shards of the transactions topic
+	omit func(topic string) bool
+}
+
+// positionTopics are the topics that the step ReadPositions reads.
+var positionTopics = []string{wire.OffsetsTopic, wire.ShareStateTopic}
+
+// NewCut begins a cut. It has no ends for the topics for which omit returns true.
+func NewCut(view wire.View, omit func(topic string) bool) *Cut { return &Cut{view: view, omit: omit} }
+
+// Step returns the step to carry out next.
+func (c *Cut) Step() Step { return c.step }
+
+// View returns the metadata of the backup, once the step ReadMetadata is over.
+func (c *Cut) View() wire.View { return c.view }
+
+// Requests returns the partitions that the present step asks about, by leader. It fails if one of them has no leader.
+func (c *Cut) Requests() (requests map[wire.BrokerID][]wire.TopicPartition, err error) {
+	switch c.step {
+	case Hold:
+		c.held, err = c.byLeader([]string{wire.TransactionsTopic})
+		return c.held, err
+	case ReadPositions:
+		return c.byLeader(positionTopics)
+	case ReadRecords:
+		var names []string
+		for _, name := range c.view.TopicNames() {
+			if !wire.IsInternalTopic(name) && !c.omit(name) {
+				names = append(names, name)
+			}
+		}
+		return c.byLeader(names)
+	case Release:
+		return c.held, nil
+	case ReadMetadata, ConfirmMetadata, Done:
+	}
+	return nil, nil
+}
+
+// Held returns the shards that the step Hold has asked, by leader.
+func (c *Cut) Held() map[wire.BrokerID][]wire.TopicPartition { return c.held }
+
+// Advance ends the present step. Only the steps that read the metadata need an image.
+func (c *Cut) Advance(image wire.View) error {
+	if c.step == ReadMetadata || c.step == ConfirmMetadata {
+		topics := []string{wire.TransactionsTopic}
+		if c.step == ReadMetadata {
+			topics = append(topics, positionTopics...)
+		}
+		for _, name := range topics {
+			before, _ := c.view.Topic(name)
+			if now, _ := image.Topic(name); now.ID != before.ID || now.Partitions != before.Partitions {
+				return fmt.Errorf("topic %s has changed meanwhile", name)
+			}
+		}
+	}
+	if c.step == ReadMetadata {
+		c.view = image
+	}
+	if c.step++; c.step == ConfirmMetadata && len(c.held) > 0 {
+		c.step = Done
+	}
+	return nil
+}
+
+func (c *Cut) byLeader(topics []string) (map[wire.BrokerID][]wire.TopicPartition, error) {
+	led := make(map[wire.BrokerID][]wire.TopicPartition)
+	for _, name := range topics {
+		t, _ := c.view.Topic(name)
+		for number := range t.Partitions {
+			p, _ := c.view.Partition(t.ID, number)
+			if p.Leader == wire.NoBroker {
+				return nil, fmt.Errorf("partition %d of topic %s has no leader", number, name)
+			}
+			led[p.Leader] = append(led[p.Leader], wire.TopicPartition{Topic: t.ID, Partition: number})
+		}
+	}
+	return led, nil
+}
