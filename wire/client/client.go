@@ -402,7 +402,12 @@ const failuresPerDoubling = 10
 
 // pause waits for the duration that backoff returns, or until ctx or the client ends.
 func (cl *Client) pause(ctx context.Context, failures int) error {
-	timer := time.NewTimer(cl.backoff(failures))
+	return cl.sleep(ctx, cl.backoff(failures))
+}
+
+// sleep waits for a duration. It returns an error if ctx ends or the client is closed first.
+func (cl *Client) sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -32,6 +32,13 @@ type Backend interface {
 	DescribeGossipKeys(ctx context.Context) []wire.GossipKeys
 	RotateGossipKey(ctx context.Context, req wire.RotateGossipKey) ([]wire.GossipKeys, error)
 	CheckAccess(q *wire.CheckAccess) (wire.CheckedAccess, error)
+
+	BackupStatus(ctx context.Context) wire.BackupStatus
+	CreateBackup(ctx context.Context, req wire.CreateBackup) (wire.BegunBackup, error)
+	ListBackups(ctx context.Context) (wire.BackupList, error)
+	VerifyBackup(ctx context.Context, req wire.VerifyBackup) (wire.VerifiedBackup, error)
+	DeleteBackup(ctx context.Context, ref wire.BackupRef) (wire.DeletedBackup, error)
+	RestoreBackup(ctx context.Context, req wire.RestoreBackup) (wire.BegunRestore, error)
 }
 
 // Forwarder carries out the requests that only one broker can answer: the leader of a partition, or the coordinator of a group or of a

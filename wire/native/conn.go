@@ -297,7 +297,9 @@ func (c *conn) handle(f wire.Frame, admitted int) {
 		return
 	}
 	if r.action.OnlyCluster() {
-		if err := c.client(f.Kind).CheckCluster(); err != nil {
+		client := c.client(f.Kind)
+		client.Arguments = arguments(f)
+		if err := client.CheckCluster(); err != nil {
 			c.refuse(f, admitted, err)
 			return
 		}

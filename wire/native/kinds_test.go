@@ -23,7 +23,7 @@ import (
 )
 
 func TestRequestOfSecondRangeIsServedCheckedAndCounted(t *testing.T) {
-	for _, kind := range []wire.Kind{128, 254} {
+	for _, kind := range []wire.Kind{200, 254} {
 		synctest.Test(t, func(t *testing.T) {
 			b := &guarded{Broker: nativetest.New()}
 			requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "requests"}, []string{"api"})

@@ -109,6 +109,26 @@ func (b *guarded) ReleaseTopics(ctx context.Context, q wire.ReleaseTopics) (wire
 	return b.Broker.ReleaseTopics(ctx, q)
 }
 
+func (b *guarded) CreateBackup(ctx context.Context, q wire.CreateBackup) (wire.BegunBackup, error) {
+	b.note("CreateBackup")
+	return b.Broker.CreateBackup(ctx, q)
+}
+
+func (b *guarded) VerifyBackup(ctx context.Context, q wire.VerifyBackup) (wire.VerifiedBackup, error) {
+	b.note("VerifyBackup")
+	return b.Broker.VerifyBackup(ctx, q)
+}
+
+func (b *guarded) DeleteBackup(ctx context.Context, q wire.BackupRef) (wire.DeletedBackup, error) {
+	b.note("DeleteBackup")
+	return b.Broker.DeleteBackup(ctx, q)
+}
+
+func (b *guarded) RestoreBackup(ctx context.Context, q wire.RestoreBackup) (wire.BegunRestore, error) {
+	b.note("RestoreBackup")
+	return b.Broker.RestoreBackup(ctx, q)
+}
+
 func (b *guarded) FinishUpgrade(ctx context.Context, q wire.FinishUpgrade) (wire.UpgradeProgress, error) {
 	b.note("FinishUpgrade")
 	return b.Broker.FinishUpgrade(ctx, q)
@@ -230,6 +250,13 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindFinishUpgrade:      {&wire.FinishUpgrade{}, "Alter cluster", nil},
 		wire.KindGossipKeys:         {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindRotateGossipKey:    {&wire.RotateGossipKey{}, "Alter cluster", nil},
+
+		wire.KindBackupStatus:  {&wire.Empty{}, "Describe cluster", nil},
+		wire.KindCreateBackup:  {&wire.CreateBackup{}, "Alter cluster", nil},
+		wire.KindListBackups:   {&wire.Empty{}, "Describe cluster", nil},
+		wire.KindVerifyBackup:  {&wire.VerifyBackup{}, "Describe cluster", nil},
+		wire.KindDeleteBackup:  {&wire.BackupRef{ID: "b"}, "Alter cluster", nil},
+		wire.KindRestoreBackup: {&wire.RestoreBackup{}, "Alter cluster", nil},
 
 		wire.KindDescribeUsers:  {&wire.DescribeUsers{}, "Describe cluster", nil},
 		wire.KindAlterUsers:     {&wire.AlterUsersRequest{}, "Alter cluster", nil},

@@ -108,6 +108,13 @@ var requests = []request{
 
 	{wire.KindBalance, "balance", rights.Balance, asCall((*call).balance)},
 	{wire.KindReleaseTopics, "release_topics", rights.ReleaseTopics, asCall((*call).releaseTopics)},
+
+	{wire.KindBackupStatus, "backup_status", rights.DescribeBackups, bareCall((*call).backupStatus)},
+	{wire.KindCreateBackup, "create_backup", rights.CreateBackup, asCall((*call).createBackup)},
+	{wire.KindListBackups, "list_backups", rights.DescribeBackups, bareCall((*call).listBackups)},
+	{wire.KindVerifyBackup, "verify_backup", rights.VerifyBackup, asCall((*call).verifyBackup)},
+	{wire.KindDeleteBackup, "delete_backup", rights.DeleteBackup, asCall((*call).deleteBackup)},
+	{wire.KindRestoreBackup, "restore_backup", rights.RestoreBackup, asCall((*call).restoreBackup)},
 }
 
 // unknownRequest stands for all kinds without a row in requests.

@@ -155,6 +155,16 @@ var (
 	RotateGossipKey   = &Action{Name: "RotateGossipKey", Cluster: alter, Logged: always}
 )
 
+// The actions for backups. To verify a backup, a broker reads its records, but the client gets none of them. So a job that
+// verifies each night needs no permission that could delete a backup.
+var (
+	DescribeBackups = &Action{Name: "DescribeBackups", Cluster: describe}
+	VerifyBackup    = &Action{Name: "VerifyBackup", Cluster: describe}
+	CreateBackup    = &Action{Name: "CreateBackup", Cluster: alter, Logged: always}
+	DeleteBackup    = &Action{Name: "DeleteBackup", Cluster: alter, Logged: always}
+	RestoreBackup   = &Action{Name: "RestoreBackup", Cluster: alter, Logged: always}
+)
+
 // The actions for security.
 var (
 	DescribeACLs         = &Action{Name: "DescribeAcls", Cluster: describe}

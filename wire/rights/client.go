@@ -16,6 +16,7 @@ type Client struct {
 	Used   *Used // topics that the connection has used in the present minute, for Log; may be nil
 
 	Connection *Connection // remembers what the client does; may be nil
+	Arguments  string      // arguments of the request, for Log; may be ""
 }
 
 // As returns the same client with another action. It is for requests with two actions, such as a Metadata request that also

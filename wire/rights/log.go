@@ -29,6 +29,7 @@ type line struct {
 	operation wire.Operation
 	resource  wire.Resource
 	access    wire.Access // nil without an authorizer
+	arguments string
 }
 
 // maxLines is the largest number of lines that wait for the goroutine.
@@ -60,6 +61,9 @@ func (l *Log) write(one *line) {
 	}
 	out := l.out.With("principal", string(one.caller.Principal), "operation", one.operation.String(), "host", one.caller.Host,
 		"listener", one.caller.Listener, "resource", one.resource.String(), "api", one.action.Name, "rule", one.rule().String())
+	if one.arguments != "" {
+		out = out.With("arguments", one.arguments)
+	}
 	if one.allowed {
 		out.Info("access allowed")
 	} else {
@@ -81,7 +85,7 @@ func (one *line) rule() wire.Explanation {
 
 func (l *Log) add(c *Client, access wire.Access, r wire.Resource, allowed bool) {
 	select {
-	case l.lines <- line{allowed, *c.Caller, c.Action, c.Action.on(r.Type), r, access}:
+	case l.lines <- line{allowed, *c.Caller, c.Action, c.Action.on(r.Type), r, access, c.Arguments}:
 	default:
 		l.skipped.Add(1)
 	}

@@ -49,6 +49,7 @@ type cluster struct {
 	shares       shares
 	transactions transactions
 	security     security
+	backups      backups
 }
 
 type topic struct {
