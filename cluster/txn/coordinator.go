@@ -14,6 +14,7 @@ import (
 //
 //	New, Replay ..., Loaded     at the start, in this order
 //	Handle, Cancel              requests
+//	Hold, Release               requests of a backup
 //	Committed, Written, Allocated
 //	                            outcomes of earlier Effects
 //	Tick                        when the Deadline in the last Effects has come
@@ -36,6 +37,9 @@ type Coordinator struct {
 	spare    []wire.ProducerID // unused producer ids
 	needing  []*transaction    // transactions that wait for a producer id, oldest first
 	expected int               // producer ids that were requested and have not arrived
+
+	hold     *hold          // nil unless a backup delays the commits
+	delaying []*transaction // transactions with requests that a hold has delayed, oldest first
 
 	mutant Mutant
 }
@@ -110,6 +114,8 @@ type request struct {
 	body  wire.TransactionRequest
 	call  Call
 	until time.Time // when the coordinator refuses a waiting request; zero if it has not waited yet
+
+	delayed bool // a hold has delayed the request
 }
 
 // Handle handles a request. The answer may be in the Effects of a later event.
@@ -216,10 +222,12 @@ func failed(q wire.TransactionRequest, err error) wire.TransactionReply {
 // end completes the effects of an event.
 func (c *Coordinator) end(t *turn) Effects {
 	c.sendMarkers(t)
+	c.confirmHold(t)
 	if len(t.Records) > 0 {
 		c.emitted++
 	}
-	if len(c.alarms) > 0 {
+	t.Deadline = c.holdDeadline(t.now)
+	if len(c.alarms) > 0 && (t.Deadline.IsZero() || c.alarms[0].alarm.Before(t.Deadline)) {
 		t.Deadline = c.alarms[0].alarm
 	}
 	return t.Effects

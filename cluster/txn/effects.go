@@ -21,6 +21,12 @@ type Answer struct {
 	Held bool
 }
 
+// HoldAnswer is the answer to a call of Coordinator.Hold or Coordinator.Release. It waits for no record.
+type HoldAnswer struct {
+	Call Call
+	Err  error
+}
+
 // Send is a message with markers. The actor sends it to the leader of the markers' partitions, and passes the outcome to
 // Coordinator.Written.
 type Send struct {
@@ -35,6 +41,7 @@ type Effects struct {
 	// Coordinator.Committed.
 	Records []Record
 	Answers []Answer
+	Holds   []HoldAnswer
 	// Sends has messages that the actor can send at once: the committed log already has the decisions to commit or abort their
 	// transactions.
 	Sends []Send
@@ -66,8 +73,8 @@ type turn struct {
 	ready []*transaction // transactions with markers to send
 }
 
-// maxTurnRecords limits the records for one event (see the type turn) if many transactional ids expire. The coordinator removes the
-// remaining ids when it handles later events.
+// maxTurnRecords limits the records for one event (see the type turn) if many transactional ids expire, or if a hold has delayed
+// many commits. The coordinator handles the remaining ids in later events.
 const maxTurnRecords = 10_000
 
 func (t *turn) full() bool { return len(t.Records) >= maxTurnRecords }

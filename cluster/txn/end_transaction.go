@@ -13,6 +13,8 @@ func (c *Coordinator) endTransaction(t *turn, r *request, q *wire.EndTransaction
 	switch {
 	case x == nil:
 		c.refuse(t, r, nil, errMapping(q.ID))
+	case len(x.delayed) > 0:
+		c.delay(t, r, x)
 	case q.Version >= wire.TransactionV2:
 		c.endV2(t, r, x, q)
 	default:
@@ -89,6 +91,10 @@ func errState(x *transaction, commit bool) error {
 
 // decideFor commits or aborts the transaction of x, as its producer requests.
 func (c *Coordinator) decideFor(t *turn, r *request, x *transaction, q *wire.EndTransaction) {
+	if q.Commit && c.hold != nil {
+		c.delay(t, r, x)
+		return
+	}
 	if !c.decide(t, x, q.Commit, q.Version) {
 		c.park(t, r, x, initWaitLimit)
 		return

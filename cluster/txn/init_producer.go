@@ -29,6 +29,9 @@ func (c *Coordinator) initProducer(t *turn, r *request, q *wire.InitProducerID) 
 	}
 	before, hadBefore := x.before()
 	switch {
+	case len(x.delayed) > 0:
+		c.delay(t, r, x)
+		return
 	case x.state.prepared():
 		c.park(t, r, x, initWaitLimit)
 		return

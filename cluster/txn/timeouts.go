@@ -7,10 +7,11 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Tick performs the actions that are due: it aborts slow transactions, removes unused ids, repeats markers, and refuses
-// requests that have waited too long.
+// Tick performs the actions that are due: it aborts slow transactions, removes unused ids, repeats markers, refuses
+// requests that have waited too long, and ends an expired hold.
 func (c *Coordinator) Tick(view wire.View, now time.Time) Effects {
 	t := &turn{view: view, now: now}
+	c.expireHold(t)
 	for len(c.alarms) > 0 && !c.alarms[0].alarm.After(now) && !t.full() {
 		x := heap.Pop(&c.alarms).(*transaction)
 		c.expireWaiting(t, x)
@@ -53,7 +54,7 @@ func (c *Coordinator) act(t *turn, x *transaction) {
 func (c *Coordinator) due(x *transaction) time.Time {
 	var due time.Time
 	switch {
-	case x.needsID:
+	case x.needsID, len(x.delayed) > 0:
 	case x.state == ongoing:
 		due = c.abortAt(x)
 	case x.state.prepared():

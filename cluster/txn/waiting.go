@@ -42,7 +42,8 @@ func (c *Coordinator) refuseWaiting(t *turn, x *transaction, err error) {
 // Cancel removes a call whose client no longer waits for the answer.
 func (c *Coordinator) Cancel(id wire.TransactionalID, call Call) {
 	if x := c.ids[id]; x != nil {
-		x.waiting = slices.DeleteFunc(x.waiting, func(r *request) bool { return r.call == call })
+		cancelled := func(r *request) bool { return r.call == call }
+		x.waiting, x.delayed = slices.DeleteFunc(x.waiting, cancelled), slices.DeleteFunc(x.delayed, cancelled)
 		c.removeUnknown(x)
 	}
 }
