@@ -23,6 +23,8 @@ const (
 	callAllocated
 	callTick
 	callConfigure
+	callHold
+	callRelease
 )
 
 var rules = recording.Rules{Package: "cluster/txn", Variable: "c", Calls: recording.Calls{
@@ -33,6 +35,8 @@ var rules = recording.Rules{Package: "cluster/txn", Variable: "c", Calls: record
 	callAllocated: "c.Allocated(%d, %e, %v, %s)",
 	callTick:      "c.Tick(%v, %s)",
 	callConfigure: "c.Configure(%v)",
+	callHold:      "c.Hold(%v, %d, %v, %s)",
+	callRelease:   "c.Release(%v, %d, %v, %s)",
 }}
 
 func recordRules(c *txn.Coordinator, now time.Time) *recordedRules {
@@ -71,6 +75,14 @@ func (r *recordedRules) Tick(view wire.View, now time.Time) txn.Effects {
 func (r *recordedRules) Configure(config txn.Config) {
 	r.calls.Add(callConfigure, time.Time{}, config)
 	r.Coordinator.Configure(config)
+}
+
+func (r *recordedRules) Hold(cut uint64, call txn.Call, view wire.View, now time.Time) txn.Effects {
+	return r.Coordinator.Hold(cut, call, r.calls.AddWithView(view, callHold, now, cut, int64(call)), now)
+}
+
+func (r *recordedRules) Release(cut uint64, call txn.Call, view wire.View, now time.Time) txn.Effects {
+	return r.Coordinator.Release(cut, call, r.calls.AddWithView(view, callRelease, now, cut, int64(call)), now)
 }
 
 // Recordings implements system.Recorded.

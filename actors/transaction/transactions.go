@@ -3,6 +3,7 @@ package transaction
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -24,6 +25,9 @@ type Transactions struct {
 	limits atomic.Pointer[txn.Config]
 	open   openList
 	stats  *system.Recent[txn.Stats]
+
+	cutsMu sync.Mutex
+	cuts   txn.Cuts
 }
 
 // Config lists what the type Transactions needs.
