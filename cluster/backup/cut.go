@@ -11,19 +11,21 @@ type Step int8
 
 // The steps of a Cut, in their order.
 const (
-	// Hold makes every coordinator of transactions stop deciding, and finish the markers of what it has decided. Then each
-	// transaction has all its markers, or none.
+	// Hold makes every coordinator of transactions stop deciding commits, and finish the markers of the commits that it has
+	// decided. Then each committed transaction has all its markers, and each other transaction has no commit marker.
 	Hold Step = iota
 	// ReadPositions reads the ends of the topics with the offsets of groups and share groups. They come first, so that no
 	// saved position is ahead of the saved records.
 	ReadPositions
-	// ReadMetadata gets an image with all changes so far. It is the metadata of the backup.
+	// ReadMetadata gets an image with all changes so far. It is the metadata of the backup. The partitions with the
+	// positions must still have the same leaders, because a replaced leader may have reported an outdated end.
 	ReadMetadata
 	// ReadRecords reads the ends of all other partitions in that image.
 	ReadRecords
 	// Release lets the coordinators go on. Each must confirm that it has held without a break.
 	Release
-	// ConfirmMetadata gets an image again, if there was no transactions topic to hold. There must still be none.
+	// ConfirmMetadata gets an image with all changes again. The transactions topic must still have the same leaders, or must
+	// still not exist. A replaced coordinator that lacks the newest image confirms its hold while its successor commits.
 	ConfirmMetadata
 	// Done means that the cut is valid.
 	Done
@@ -37,7 +39,10 @@ const (
 //		if all have answered without an error: cut.Advance(image)
 //	}
 //
-// After any error, the caller releases the coordinators, and begins a new Cut later.
+// After any error, the caller releases the coordinators, and begins a new Cut with a new id later.
+//
+// A leader reports its high watermark only once it has caught up, as for ListOffsets. The cut relies on no lease and no clock.
+// It relies on clean elections: the broker that an image names as the leader has all records that were committed before.
 type Cut struct {
 	step Step
 	view wire.View
@@ -91,17 +96,29 @@ func (c *Cut) Advance(image wire.View) error {
 			topics = append(topics, positionTopics...)
 		}
 		for _, name := range topics {
-			before, _ := c.view.Topic(name)
-			if now, _ := image.Topic(name); now.ID != before.ID || now.Partitions != before.Partitions {
-				return fmt.Errorf("topic %s has changed meanwhile", name)
+			if err := checkUnchanged(name, c.view, image); err != nil {
+				return err
 			}
 		}
 	}
 	if c.step == ReadMetadata {
 		c.view = image
 	}
-	if c.step++; c.step == ConfirmMetadata && len(c.held) > 0 {
-		c.step = Done
+	c.step++
+	return nil
+}
+
+// checkUnchanged returns an error unless a topic has the same partitions and leader epochs in both images.
+func checkUnchanged(name string, before, after wire.View) error {
+	t, _ := before.Topic(name)
+	if now, _ := after.Topic(name); now.ID != t.ID || now.Partitions != t.Partitions {
+		return fmt.Errorf("topic %s has changed meanwhile", name)
+	}
+	for number := range t.Partitions {
+		p, _ := before.Partition(t.ID, number)
+		if now, _ := after.Partition(t.ID, number); now.Leader != p.Leader || now.LeaderEpoch != p.LeaderEpoch {
+			return fmt.Errorf("the leader of partition %d of topic %s has changed meanwhile", number, name)
+		}
 	}
 	return nil
 }
