@@ -116,6 +116,7 @@ var mayImport = map[string][]string{
 	"bench/measure":             {},
 	"bench/history":             {},
 	"bench/testbed":             {},
+	"bench/seaweed":             {},
 	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed"},
 	"bench/floor":               {"wire/record"}, // only for the CRC, so that the limit includes the fastest code for it
 	"bench/kafkanodes":          {"bench/testbed"},

@@ -10,17 +10,19 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Store has objects by key. A key is a path with slashes, relative to the URL of the store. All methods may be called
-// concurrently. They return once their context ends, also if the store hangs. They do not retry; see Retrying.
+// Store has objects by key. A key is a path with slashes, relative to the URL of the store; see ValidateKey. All methods
+// may be called concurrently. They return once their context ends, also if the store hangs. They do not retry;
+// see Retrying.
 type Store interface {
 	// Put stores an object atomically and durably, and replaces one with the same key. The object may exist after an error,
-	// or appear later. Put does not use content after it has returned nil.
+	// or appear later. The caller may change content once Put has returned: the changed bytes reach no object.
 	Put(ctx context.Context, key string, content []byte) error
 	// Get reads a part of an object. A negative length means the rest. If the object is shorter, the reader ends early.
 	Get(ctx context.Context, key string, position, length int64) (io.ReadCloser, error)
 	// List returns the objects below a prefix, which is "" or ends with a slash. They are sorted by key.
 	List(ctx context.Context, prefix string) ([]Object, error)
-	// Folders returns the names of the folders directly below a prefix, sorted, and without slashes.
+	// Folders returns the names of the folders directly below a prefix, sorted, and without slashes. A folder may be
+	// empty: some servers remove folders late, and a directory keeps them after a crash.
 	Folders(ctx context.Context, prefix string) ([]string, error)
 	// Delete removes objects durably. A missing object is no error.
 	Delete(ctx context.Context, keys ...string) error

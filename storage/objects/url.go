@@ -36,7 +36,7 @@ func Open(url string, access Access) (Store, error) {
 		return nil, err
 	}
 	if place.Scheme == "s3" {
-		return openBucket(place, access)
+		return openBucket(place, access, "")
 	}
 	return openDirectory(place), nil
 }
@@ -85,7 +85,7 @@ func split(text string) (*url.URL, error) {
 		return nil, errors.New("the URL has an invalid escape: in a name, write % as %25")
 	case scheme == "s3":
 		return &url.URL{Scheme: scheme, Host: host, Path: unescaped}, validateBucket(hasHost, host, unescaped)
-	case rest == "" || host != "" && (!hasHost || !strings.EqualFold(host, "localhost")):
+	case !strings.Contains(rest, "/") || host != "" && (!hasHost || !strings.EqualFold(host, "localhost")):
 		return nil, errors.New("the URL of a directory needs an absolute path, and so three slashes, as in file:///mnt/backups")
 	}
 	return &url.URL{Scheme: scheme, Path: unescaped}, nil
