@@ -64,7 +64,7 @@ func openBucket(place *url.URL, access Access, metadataService string) (Store, e
 			return nil, fmt.Errorf("%s has no credentials: set the access key id and the secret access key of S3, "+
 				"or choose the credentials \"instance\"", place)
 		}
-		options.Creds = credentials.NewStaticV4(access.AccessKeyID, access.SecretAccessKey.Reveal(), "")
+		options.Creds = credentials.NewStaticV4(access.AccessKeyID, access.SecretAccessKey.Reveal(), access.SessionToken.Reveal())
 	case "instance":
 		options.Creds = credentials.New(&instanceRole{credentials.IAM{
 			Endpoint: metadataService, Region: access.Region, Client: &http.Client{Transport: transport, Timeout: credentialsLimit},
@@ -301,7 +301,7 @@ func (b *bucket) describe(answer minio.ErrorResponse) string {
 		return "HTTP status " + answer.Code // the message is the page of a proxy, which may show the request
 	}
 	message := answer.Error()
-	for _, credential := range []string{b.access.SecretAccessKey.Reveal(), b.access.AccessKeyID} {
+	for _, credential := range []string{b.access.SessionToken.Reveal(), b.access.SecretAccessKey.Reveal(), b.access.AccessKeyID} {
 		if credential != "" {
 			message = strings.ReplaceAll(message, credential, "hidden")
 		}

@@ -30,13 +30,15 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 
 func openBucket(t *testing.T, endpoint string) objects.Store {
 	t.Helper()
-	store, err := objects.Open("s3://bucket/prefix", objects.Access{Endpoint: endpoint, AccessKeyID: "AKIAKEY", SecretAccessKey: wire.NewSecret("hunter2")})
+	store, err := objects.Open("s3://bucket/prefix", objects.Access{
+		Endpoint: endpoint, AccessKeyID: "AKIAKEY", SecretAccessKey: wire.NewSecret("hunter2"), SessionToken: wire.NewSecret("ticket"),
+	})
 	must(t, err)
 	return store
 }
 
 func s3Error(code string) string {
-	return "<Error><Code>" + code + "</Code><Message>not for AKIAKEY\nwith hunter2.</Message></Error>"
+	return "<Error><Code>" + code + "</Code><Message>not for AKIAKEY\nwith hunter2 and ticket.</Message></Error>"
 }
 
 func TestBucketMapsErrorsAndNamesPlaceButNoCredential(t *testing.T) {
@@ -45,7 +47,7 @@ func TestBucketMapsErrorsAndNamesPlaceButNoCredential(t *testing.T) {
 		body, cause string
 		want        error
 	}{
-		{403, s3Error("InvalidAccessKeyId"), "InvalidAccessKeyId: not for hidden with hidden", objects.ErrRefused},
+		{403, s3Error("InvalidAccessKeyId"), "InvalidAccessKeyId: not for hidden with hidden and hidden", objects.ErrRefused},
 		{403, s3Error("SignatureDoesNotMatch"), "SignatureDoesNotMatch", objects.ErrRefused},
 		{404, s3Error("NoSuchBucket"), "NoSuchBucket", objects.ErrRefused},
 		{400, "<Error><Code>AuthorizationHeaderMalformed</Code><Region>eu-west-1</Region></Error>", "bucket is eu-west-1", objects.ErrRefused},
@@ -106,8 +108,8 @@ func TestLargePutIsOneRequestWithMD5(t *testing.T) {
 	sum := md5.Sum(content)
 	must(t, openBucket(t, serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		size, _ := io.Copy(io.Discard, r.Body)
-		got := fmt.Sprint(r.Method, r.URL.String(), size, r.Header.Get("Content-MD5"))
-		if want := fmt.Sprint("PUT/bucket/prefix/a/key", len(content), base64.StdEncoding.EncodeToString(sum[:])); got != want {
+		got := fmt.Sprint(r.Method, r.URL.String(), size, r.Header.Get("Content-MD5"), r.Header.Get("X-Amz-Security-Token"))
+		if want := fmt.Sprint("PUT/bucket/prefix/a/key", len(content), base64.StdEncoding.EncodeToString(sum[:]), "ticket"); got != want {
 			t.Errorf("request = %s, want %s", got, want)
 		}
 	})).Put(t.Context(), "a/key", content))

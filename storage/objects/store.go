@@ -47,9 +47,10 @@ var (
 type Access struct {
 	Endpoint string // URL such as https://minio.example:9000; "" for AWS
 	Region   string
-	// Credentials is the source of the credentials: "static" for the next two fields, or "instance" for the role of the
+	// Credentials is the source of the credentials: "static" for the next three fields, or "instance" for the role of the
 	// machine, container or pod. Only "instance" contacts the instance metadata service.
 	Credentials     string
 	AccessKeyID     string
 	SecretAccessKey wire.Secret
+	SessionToken    wire.Secret // only for temporary keys
 }
