@@ -13,6 +13,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/explainer"
@@ -24,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/transaction"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -40,6 +42,7 @@ type Broker struct {
 	client      *controller.Client
 	membership  *controller.Membership
 	balancing   *controller.Balancing
+	backups     *backup.Backups
 	disks       *controller.Disks
 	partitions  *replica.Partitions
 	dirMoves    *replica.DirMoves
@@ -135,6 +138,8 @@ type Dependencies struct {
 	Now         func() time.Time
 	Logger      *slog.Logger
 	LogLevels   LogLevels // levels of Logger; nil if they cannot be changed
+	// OpenStore opens a store of backups; nil: objects.Open.
+	OpenStore func(url string, access objects.Access) (objects.Store, error)
 }
 
 // Start starts the actors. It returns once every partition on this broker can be used, or is known to be unusable.
@@ -229,17 +234,28 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	b.balancing = controller.NewBalancing(controller.BalancingConfig{
 		Sys: b.sys, Client: b.client, Metrics: metrics.balancer, Sizes: b.sizeReport, MoveLog: b.moveLog,
 	})
+	b.backups, err = backup.Start(backup.Config{
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Hold: b.transactions.Hold, Static: cfg.Static, OpenStore: deps.OpenStore,
+	})
+	if err != nil {
+		return nil, err
+	}
 	b.describe(deps)
 	if err := b.sys.Forwards.Start(); err != nil {
 		return nil, err
 	}
+	return b.startBrokerActor(deps, metrics)
+}
+
+func (b *Broker) startBrokerActor(deps Dependencies, metrics *Metrics) (opened <-chan struct{}, err error) {
+	cfg := &b.cfg
 	root := &brokerActor{
 		sys: b.sys, links: deps.Links, static: cfg.Static, configured: cfg.Configured, opened: make(chan struct{}),
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
-		balancing: b.balancing, uncleanElections: &b.uncleanElections,
+		balancing: b.balancing, backups: b.backups, uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
-			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning,
+			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning, Fill: b.backups.Fill,
 			Coordinated: map[string]func(*replica.Partition){
 				wire.OffsetsTopic: b.groups.Shards().Watch, wire.TransactionsTopic: b.transactions.Shards().Watch,
 				wire.ShareStateTopic: b.shares.Shards().Watch,
@@ -357,6 +373,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 
 func (b *Broker) stop(ctx context.Context) error {
 	stopped := make(chan struct{})
+	b.backups.Stop()
 	b.membership.Stop()
 	b.client.Stop()
 	b.partitions.StopInquiries()

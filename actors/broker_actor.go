@@ -5,6 +5,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/group"
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -21,7 +22,7 @@ import (
 //
 //	controller --ImageApplied--> brokerActor --> Host.Follow     topics and replicas
 //	                                 |-------> System.Image      the image that all parts of this broker read
-//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing
+//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing, Backups
 //	                                 '-------> Host.Followed     replies to the requests that changed the metadata
 type brokerActor struct {
 	sys        *system.System
@@ -32,6 +33,7 @@ type brokerActor struct {
 	controller *controller.Supervisor
 	membership *controller.Membership
 	balancing  *controller.Balancing
+	backups    *backup.Backups
 	groups     *group.Groups
 	host       *replica.Host
 
@@ -89,6 +91,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.transactions.ImageChanged(image, &msg.Delta)
 	b.shares.ImageChanged(&msg.Delta)
 	b.balancing.ImageChanged(ctx, before, image, &msg.Delta)
+	b.backups.ImageChanged(before, image, &msg.Delta)
 	if len(delta.Configs) > 0 && b.configured != nil {
 		b.configured(image)
 	}

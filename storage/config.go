@@ -37,6 +37,9 @@ type LogConfig struct {
 	// (refill.go has the reason). Replication can then copy the missing records from another replica. Log.LostDurable
 	// returns true until LossRepaired is called.
 	Refill bool
+	// LeaderEpoch is the partition's present leader epoch, or 0 if it is unknown. It shows how large a step between the epochs of
+	// two batches can be after a restore (epoch_repair.go).
+	LeaderEpoch wire.LeaderEpoch
 	// Synced receives the result of each sync of the log. The syncer's goroutine calls Synced, which must not block.
 	Synced func(Synced)
 	// Damaged is called after damage was found in the log, or was removed together with its segment. Log.Damaged

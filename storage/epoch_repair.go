@@ -140,13 +140,13 @@ type epochReader struct {
 // epoch by one.
 const maxEpochStep = 1 << 16
 
-// plausible reports whether elections and recoveries of the cluster can explain a step between two epochs.
+// plausible reports whether elections, recoveries of the cluster and restores can explain a step between two epochs.
 func (r *epochReader) plausible(step wire.LeaderEpoch) bool {
 	if step <= maxEpochStep {
 		return true
 	}
 	needed := (uint64(step) - maxEpochStep + wire.RecoveredEpochs - 1) / wire.RecoveredEpochs
-	return needed <= r.log.dir.Identity().RecoveryEpoch
+	return needed <= max(r.log.dir.Identity().RecoveryEpoch, uint64(max(r.log.Config().LeaderEpoch, 0))/wire.RecoveredEpochs)
 }
 
 func (r *epochReader) read(h *record.Header) {

@@ -44,6 +44,7 @@ type Log struct {
 	purged      atomic.Int64 // tombstones or markers may be missing below this offset; see compact_purged.go
 	keepFrom    atomic.Int64 // first offset whose tombstone or marker must not expire; see KeepDeletions
 	held        atomic.Int64 // end of the expired tombstones and markers that compaction kept because of keepFrom, exclusive
+	holds       atomic.Int64 // number of Holds
 	size        atomic.Int64
 	queued      atomic.Bool // the log is in the syncer's queue
 	failedWrite atomic.Bool // a failed write left bytes after the end of the log; the syncer will truncate them

@@ -136,8 +136,19 @@ func (l *Log) ReadBuffer(offset, upTo wire.Offset, maxBytes int) (b *wire.Buffer
 		b.Release()
 		return nil, offset, wire.NoEpoch, l.clientReadError(offset, err)
 	}
-	whole, next := 0, offset
-	for rest := b.Bytes; ; {
+	whole, next, epoch, err := l.wholeBatches(b.Bytes, offset, epochs)
+	if err != nil {
+		b.Release()
+		return nil, offset, wire.NoEpoch, err
+	}
+	b.Bytes = b.Bytes[:whole]
+	return b, next, epoch, nil
+}
+
+// wholeBatches verifies bytes that were read at an offset, and corrects their leader epochs. It returns the size of the intact
+// batches at their beginning, the offset after these batches, and the epoch of the last one.
+func (l *Log) wholeBatches(b []byte, offset wire.Offset, epochs []EpochStart) (whole int, next wire.Offset, epoch wire.LeaderEpoch, err error) {
+	for rest := b; ; {
 		h, batch, after, err := record.Next(rest)
 		if err != nil {
 			break // the last batch is incomplete
@@ -154,9 +165,7 @@ func (l *Log) ReadBuffer(offset, upTo wire.Offset, maxBytes int) (b *wire.Buffer
 		next, epoch, rest = h.NextOffset(), h.LeaderEpoch, after
 	}
 	if whole == 0 {
-		b.Release()
-		return nil, offset, wire.NoEpoch, wire.Errorf(wire.CorruptMessage, "read %s at %d: the batch has changed since it was verified", l.ref, offset)
+		return 0, offset, wire.NoEpoch, wire.Errorf(wire.CorruptMessage, "read %s at %d: the batch has changed since it was verified", l.ref, offset)
 	}
-	b.Bytes = b.Bytes[:whole]
-	return b, next, epoch, nil
+	return whole, next, epoch, nil
 }

@@ -28,6 +28,9 @@ func (l *Log) AdvanceStart(to wire.Offset) error {
 	l.trimEpochs(to)
 	l.mu.Unlock()
 	l.dir.track(l)
+	if l.isHeld() {
+		return nil // ApplyRetention or a later call removes the segments
+	}
 	return l.dropBelowStart()
 }
 
@@ -117,6 +120,9 @@ func (l *Log) RetentionDue(now time.Time, highWatermark wire.Offset) bool {
 // countDue returns how many of the oldest segments exceed the topic's retention. It may have to read their headers, which
 // takes long. So RetentionDue counts them all, and the appender need not wait in ApplyRetention.
 func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err error) {
+	if l.isHeld() {
+		return 0, nil
+	}
 	for size := l.Size(); ; n++ {
 		segmentSize, due, err := l.exceedsRetention(n, size, now, highWatermark)
 		if err != nil || !due {
@@ -135,6 +141,8 @@ func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermar
 	switch {
 	case !hasRecords || !committed || !cfg.Delete:
 		return size, false, nil
+	case next <= l.StartOffset() && s != l.activeSegment(): // a Hold has kept the segment
+		return size, true, nil
 	case cfg.RetentionBytes >= 0 && logSize-size >= cfg.RetentionBytes:
 		return size, true, nil
 	}

@@ -78,6 +78,9 @@ type HostConfig struct {
 	// Coordinated is a map with a function for each internal topic whose partitions have coordinators. The function is called
 	// when this broker begins or ceases to lead a partition.
 	Coordinated map[string]func(*Partition)
+	// Fill fills a log from the backup of a restore, and may block. It returns early only if Filling.Context has ended, or if
+	// another replica leads.
+	Fill func(*metadata.Restore, *Filling)
 }
 
 // Controller sends commands to the controller. The callbacks run on other goroutines.

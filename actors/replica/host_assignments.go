@@ -29,6 +29,10 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 	a.condition = image.ReplicaCondition(part.TP.Topic, part.TP.Partition, h.Sys.Self)
 	a.superseded = h.superseded(image, state)
 	a.log.LargeBatches = h.Coordinated[part.Topic] != nil // a coordinator cannot divide a batch, and fails if the log refuses it
+	if image.Unfilled(part.TP.Topic, part.TP.Partition) {
+		restore, fill := image.Restore(), h.Fill
+		a.fill = func(f *Filling) { fill(&restore, f) }
+	}
 	name := NameOf(part.TP)
 	for i, id := range state.Replicas {
 		registration, ok := image.Registration(id)

@@ -75,6 +75,7 @@ type assignment struct {
 	log        storage.LogConfig
 	condition  metadata.ReplicaCondition // condition of this broker's replica, according to the image
 	superseded bool                      // another replica leads, and this broker's replica is in neither the ISR nor the ELR
+	fill       func(*Filling)            // fills the log from a backup before the replica uses it; nil unless the partition is being restored
 	resumed    *switchLog                // a move between log directories that must end before the first replica actor starts, or nil
 }
 
@@ -221,7 +222,7 @@ func (t *topicActor) spawnReplica(ctx actor.Context, s *slot) {
 		partition: a.partition, run: s.run, sys: t.sys, owner: self,
 		open: func(hooks logHooks, opened func(*logOpened)) {
 			hooks.damaged = func() { send(self, &conditionChanged{a.partition.TP.Partition, run}) }
-			openLog(a, run, t.sys.Now().UnixMilli(), hooks, logger, opened, func(closed *logClosed) { send(self, closed) })
+			openLog(t.sys, a, run, hooks, logger, opened, func(closed *logClosed) { send(self, closed) })
 		},
 		proposals: t.proposals, partitions: t.partitions,
 		identity: replicaRuns.Add(1), metrics: t.metrics, logger: logger,
@@ -236,6 +237,9 @@ func (t *topicActor) spawnReplica(ctx actor.Context, s *slot) {
 	s.pid = pid
 	a.partition.actor.Store(pid)
 	ctx.Watch(pid)
+	if a.fill != nil { // filling can take hours, and neither the start of the broker nor an answer waits for it
+		ctx.Send(t.broker, &partitionReady{tp: a.partition.TP})
+	}
 	t.giveRole(ctx, s)
 	t.askEpoch(ctx, s)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/storage"
 )
@@ -11,20 +12,30 @@ import (
 // openLog opens the log on the directory's pool of goroutines. It also recovers the producers' state there, so that the replica actor
 // never reads a whole log. Then it calls opened. If the replica actor has ended meanwhile, openLog closes the log again, and calls
 // closed instead. The topic actor spawns the next replica actor only after that, so no log is open twice.
-func openLog(a assignment, run uint64, now int64, hooks logHooks, logger *slog.Logger, opened func(*logOpened), closed func(*logClosed)) {
-	cfg := a.log
+//
+// The log of a partition that is being restored counts as open only when it is filled.
+func openLog(sys *system.System, a assignment, run uint64, hooks logHooks, logger *slog.Logger, opened func(*logOpened), closed func(*logClosed)) {
+	cfg, now := a.log, sys.Now().UnixMilli()
+	cfg.LeaderEpoch = a.leadership.LeaderEpoch
 	cfg.Synced, cfg.Producers, cfg.Truncated, cfg.Damaged = hooks.synced, hooks.producers, hooks.truncated, hooks.damaged
-	a.dir.OpenLogAsync(a.ref(), cfg, func(log *storage.Log, err error) {
-		var producers *replica.Producers
-		if err == nil {
-			log, producers, err = recoverOrRefill(a, log, cfg, now, logger)
-		}
+	handOver := func(log *storage.Log, producers *replica.Producers, err error) {
 		if a.partition.adopt(run, log) {
 			opened(&logOpened{log: log, producers: producers, err: err})
 			return
 		}
 		removed := log != nil && closeOrDelete(a, log, logger)
 		closed(&logClosed{partition: a.partition.TP.Partition, run: run, removed: removed})
+	}
+	a.dir.OpenLogAsync(a.ref(), cfg, func(log *storage.Log, err error) {
+		var producers *replica.Producers
+		if err == nil {
+			log, producers, err = recoverOrRefill(a, log, cfg, now, logger)
+		}
+		if err != nil || a.fill == nil {
+			handOver(log, producers, err)
+			return
+		}
+		sys.Go(func() { handOver(log, fillLog(a, log, producers, now), nil) })
 	})
 }
 

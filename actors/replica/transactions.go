@@ -222,16 +222,22 @@ func (r *replicaActor) takeProducers(producers *replica.Producers) {
 // compaction as soon as a transaction begins, before the high watermark can pass the first record of the transaction.
 // The result is the marker in a control batch, or nil.
 func (r *replicaActor) account(head *record.Header, batch []byte, now int64) (ended *replica.Marker) {
-	if !head.Control() {
-		r.producers.Appended(batchOf(head), head.BaseOffset, now)
-	} else if marker, isMarker, _ := markerOf(head, batch); isMarker {
-		r.producers.Ended(marker, head.BaseOffset, now)
-		ended = &marker
-	}
+	ended = account(r.producers, head, batch, now)
 	if head.Transactional() {
 		r.updateStable(r.log.CheckpointedHighWatermark())
 	}
 	return ended
+}
+
+// account adds a batch of the log to the state of the producers. It returns the marker in the batch, or nil.
+func account(producers *replica.Producers, head *record.Header, batch []byte, now int64) *replica.Marker {
+	if !head.Control() {
+		producers.Appended(batchOf(head), head.BaseOffset, now)
+	} else if marker, isMarker, _ := markerOf(head, batch); isMarker {
+		producers.Ended(marker, head.BaseOffset, now)
+		return &marker
+	}
+	return nil
 }
 
 // lastStable returns the last stable offset for a high watermark. During a truncation of the log, the state of the

@@ -307,7 +307,8 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Doc: "How long a partition keeps the state of an idempotent producer after its last batch, in milliseconds.",
 	},
 }, slices.Concat(
-	brokerBalanceKeys, brokerDirKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys, brokerListenerKeys, limitKeys, formerKeys,
+	brokerBackupKeys, brokerBalanceKeys, brokerDirKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys,
+	brokerListenerKeys, limitKeys, formerKeys,
 )...))))
 
 // validateRetention refuses 0 as a default for all topics, since every record would be deleted within seconds. A single topic can

@@ -50,6 +50,14 @@ const (
 	CommandCompleteRegistration  CommandKind = 31
 	CommandRefuseTruncation      CommandKind = 32
 	CommandReleaseTopics         CommandKind = 33
+	CommandBeginBackup           CommandKind = 34
+	CommandConfirmBackup         CommandKind = 35
+	CommandEndBackup             CommandKind = 36
+	CommandCorrectLastBackup     CommandKind = 37
+	CommandBeginRestore          CommandKind = 38
+	CommandRestoreSettings       CommandKind = 39
+	CommandRestoreTopics         CommandKind = 40
+	CommandEndRestore            CommandKind = 41
 )
 
 // Limits of commands and replies, in bytes.
@@ -104,6 +112,14 @@ var commandCodecs = [256]struct {
 	CommandCompleteRegistration:  {command[CompleteRegistration], errorReply},
 	CommandRefuseTruncation:      {command[RefuseTruncation], errorReply},
 	CommandReleaseTopics:         {command[ReleaseTopics], releasedReply},
+	CommandBeginBackup:           {command[BeginBackup], begunReply},
+	CommandConfirmBackup:         {command[ConfirmBackup], errorReply},
+	CommandEndBackup:             {command[EndBackup], errorReply},
+	CommandCorrectLastBackup:     {command[CorrectLastBackup], errorReply},
+	CommandBeginRestore:          {command[BeginRestore], begunReply},
+	CommandRestoreSettings:       {command[RestoreSettings], errorReply},
+	CommandRestoreTopics:         {command[RestoreTopics], errorReply},
+	CommandEndRestore:            {command[EndRestore], errorReply},
 }
 
 // command writes or reads commands of type T.

@@ -56,6 +56,9 @@ func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
 	if c.Name == wire.ShareStateTopic && img.ShareVersion() == 0 {
 		return refused(wire.ErrSharesNeedUpgrade)
 	}
+	if err := img.restore.checkName(c.Name); err != nil {
+		return refused(err)
+	}
 	d := creation{img: img, env: env, next: img.nextTopic, room: MaxPartitionsPerRequest}
 	src := d.sources()
 	// Kafka: creates the topic only once there are as many brokers as replicas. Troupe creates the topic with fewer replicas

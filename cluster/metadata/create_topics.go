@@ -183,6 +183,9 @@ func (d *creation) validateName(name string) error {
 	if d.img.topicByName(name) != nil {
 		return wire.Errorf(wire.TopicAlreadyExists, "topic %s exists already", name)
 	}
+	if err := d.img.restore.checkName(name); err != nil {
+		return err
+	}
 	key, can := collisionKey(name)
 	if !can {
 		return nil

@@ -13,6 +13,8 @@ type rules struct {
 	damaged      func(p *partition) ReplicaSet // replicas that cannot read all committed records
 	started      func(wire.BrokerID) bool      // Env.JustStarted
 	comparesAll  bool                          // whether replicas in the ELR, and short replicas, compare their logs
+	restoring    bool                          // whether a running restore has created the topic
+	recovered    bool                          // whether the cluster was recovered since that restore began
 }
 
 // waitsFor says which replicas must have reported their log ends before one of them is elected.
@@ -29,6 +31,7 @@ func (img *Image) rulesOf(t *topic, env Env, of availabilityFunc) rules {
 		availability: env.withSilence(of), minISR: img.minISR(t), unclean: img.uncleanElection(t),
 		needsReports: img.metadataVersion() >= versionReports, reports: img.reportOf, damaged: img.damagedOf,
 		started: env.JustStarted, comparesAll: img.metadataVersion() >= versionShortReplicas,
+		restoring: img.restore.has(t), recovered: img.restore.recoveryEpoch != img.recoveryEpoch,
 	}
 }
 
@@ -105,7 +108,7 @@ func (r *rules) elect(p *partition) {
 	case p.leader != noLeader:
 	case p.awaiting && r.unclean, p.recovered():
 		p.leader = r.mostComplete(p)
-		p.unclean = true
+		p.unclean = !r.restoring || !p.recovered() || r.recovered // the first election after a restore loses nothing
 	case r.unclean:
 		p.leader = r.firstUsable(p, p.all())
 		p.unclean = true

@@ -83,6 +83,9 @@ func (c ElectLeaders) elect(img *Image, env Env, t *topic, p *partition) error {
 	switch {
 	case c.Unclean && p.leader != noLeader, !c.Unclean && p.leader == 0:
 		return wire.Errorf(wire.ElectionNotNeeded, "%s-%d is led by broker %d", t.name, p.number, p.leaderID())
+	case c.Unclean && img.Unfilled(t.id, p.number):
+		return wire.Errorf(wire.EligibleLeadersNotAvailable,
+			"%s-%d is being restored, and gets a leader once its replicas have all records: \"troupe backup status\" shows the progress", t.name, p.number)
 	case c.Unclean:
 		r.unclean, r.waitsFor, p.awaiting = true, noReplicas, true
 		if r.firstAtLeast(p, p.all(), silent) == noLeader {

@@ -46,6 +46,8 @@ type Image struct {
 
 	events    []wire.Event // latest events of the cluster, oldest first
 	balancing balancing
+	backups   Backups
+	restore   Restore
 
 	acls   *access.Rules
 	quotas *quota.Limits

@@ -118,6 +118,8 @@ var newRecords = [256]func() Record{
 	KindPinsChanged:          newRecord[PinsChanged],
 	KindBrokerMarked:         newRecord[BrokerMarked],
 	KindDrainThrottled:       newRecord[DrainThrottled],
+	KindBackupsChanged:       newRecord[BackupsChanged],
+	KindRestoreChanged:       newRecord[RestoreChanged],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

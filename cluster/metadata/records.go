@@ -40,6 +40,8 @@ const (
 	KindPinsChanged          Kind = 21
 	KindBrokerMarked         Kind = 22
 	KindDrainThrottled       Kind = 23
+	KindBackupsChanged       Kind = 24
+	KindRestoreChanged       Kind = 25
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48

@@ -69,6 +69,7 @@ var (
 	producerIDsReply   = structReply((*AllocatedProducerIDs).fields)
 	removedReply       = structReply((*RemovedBroker).fields)
 	releasedReply      = structReply((*ReleasedTopics).fields)
+	begunReply         = structReply((*Begun).fields)
 	upgradeReply       = structReply(upgradeProgress)
 	outcomesReply      = listReply(partitionOutcome)
 	createdTopicsReply = listReply(createdTopic)

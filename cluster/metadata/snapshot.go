@@ -13,7 +13,8 @@ import (
 //
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
-//	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers]]
+//	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
+//	 backups, restore]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -58,7 +59,7 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 	if err := f.r.end("the snapshot"); err != nil {
 		return nil, err
 	}
-	if err := d.restore(topics); err != nil {
+	if err := d.restoreTopics(topics); err != nil {
 		return nil, err
 	}
 	if err := d.restoreReports(reports); err != nil {
@@ -67,12 +68,15 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 	if err := d.validateBalancing(); err != nil {
 		return nil, err
 	}
+	if err := (&RestoreChanged{Restore: d.restore}).apply(d); err != nil {
+		return nil, fmt.Errorf("%w: %v", ErrMalformed, err) //nolint:errorlint // a snapshot is malformed, and no mismatch
+	}
 	d.defaults = defaultsFrom(d.sources(nil))
 	return &d.Image, nil
 }
 
-// restore validates the decoded lists and builds the lookup tables.
-func (d *draft) restore(topics []*topic) error {
+// restoreTopics validates the decoded lists and builds the lookup tables.
+func (d *draft) restoreTopics(topics []*topic) error {
 	inOrder := slices.IsSortedFunc(d.brokers, func(a, b *broker) int { return ascending(a.ID, b.ID) }) &&
 		slices.IsSortedFunc(topics, func(a, b *topic) int { return ascending(a.number, b.number) }) &&
 		slices.IsSortedFunc(d.brokerConfigs, func(a, b brokerConfig) int { return ascending(a.broker, b.broker) }) &&
@@ -203,7 +207,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withBalancing := img.hasBalancing()
+	withBackups := img.backups.Order.Number != 0 || img.restore.Number != 0
+	withBalancing := withBackups || img.hasBalancing()
 	withDeletions := withBalancing || img.deleted.len() > 0
 	withEvents := withDeletions || len(img.events) > 0
 	if f.includes(withEvents || img.secured()) {
@@ -217,6 +222,10 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	}
 	if f.includes(withBalancing) {
 		f.structure(img.balancingFields)
+	}
+	if f.includes(withBackups) {
+		f.structure(img.backups.fields)
+		f.structure(img.restore.stateFields)
 	}
 }
 

@@ -62,7 +62,7 @@ var mayImport = map[string][]string{
 	"cluster/txn":                     {"wire", "cluster/fields"},
 	"cluster/share":                   {"wire", "cluster/fields"},
 	"cluster/explain":                 {"wire"},
-	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/balance", "cluster/quota", "cluster/share"},
+	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/quota", "cluster/share"},
 	"cluster/access":                  {"wire"},
 	"cluster/quota":                   {"wire"},
 	"cluster/gossip":                  {"wire"},
@@ -87,13 +87,16 @@ var mayImport = map[string][]string{
 	"actors/controller":  {"wire", "wire/peer", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
-	"actors/observer":    {"wire", "storage", "cluster/explain", "actors/system", "actors/replica"},
+	"actors/backup": {
+		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
+	},
+	"actors/observer": {"wire", "storage", "cluster/explain", "actors/system", "actors/replica"},
 	"actors/explainer": {
 		"wire", "storage", "cluster/explain", "cluster/metadata", "actors/system", "actors/replica", "actors/group", "actors/observer",
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "cluster/metadata", "cluster/recording",
+		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 

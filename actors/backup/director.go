@@ -1,0 +1,221 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/cluster/backup"
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/storage/archive"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// director is the actor that decides which jobs run. Each broker has one, but it has work only while its broker is the
+// controller. It has two lanes, each with at most one job: one for backups and tidying, and one for the restore. A job runs on a
+// goroutine of its own, and ends when its context does.
+type director struct {
+	*Backups
+
+	self     *actor.PID
+	alarm    system.Alarm
+	backing  lane
+	restore  lane
+	tidiedAt time.Time // zero while this broker is not the controller
+}
+
+// lane runs one job at a time.
+type lane struct {
+	cancel context.CancelFunc // nil if no job runs
+}
+
+// reconsider makes the director compare its jobs with the image.
+type reconsider struct{}
+
+// dueTick is the message of the alarm.
+type dueTick struct{}
+
+// jobEnded reports that the job of a lane has returned.
+type jobEnded struct{ lane *lane }
+
+const (
+	// tidyInterval is the longest time between two searches for expired backups and unused objects.
+	tidyInterval = time.Hour
+	// retryPause is the pause before a step is tried again. It is longer than wire.LongestHold, so cuts that keep failing
+	// leave most of the time to transactions.
+	retryPause = 2 * time.Second
+)
+
+// Receive implements actor.Actor.
+func (d *director) Receive(ctx actor.Context) {
+	switch msg := ctx.Message().(type) {
+	case *actor.Started:
+		d.self = ctx.Self()
+		d.alarm = system.Alarm{Sys: d.Sys, Actor: d.self, Message: &dueTick{}}
+	case *reconsider:
+		d.plan()
+	case *dueTick:
+		d.alarm.Rang()
+		d.plan()
+	case *jobEnded:
+		msg.lane.cancel = nil
+		d.plan()
+	}
+}
+
+// plan starts and stops jobs.
+func (d *director) plan() {
+	image, now := d.Sys.Image.Load(), d.Sys.Now()
+	if image.Controller() != d.Sys.Self || d.ctx.Err() != nil {
+		d.backing.stop()
+		d.restore.stop()
+		d.alarm.Stop()
+		d.tidiedAt = time.Time{}
+		return
+	}
+	if restore := image.Restore(); restore.Runs() && d.restore.cancel == nil {
+		d.start(&d.restore, func(ctx context.Context) { d.runRestore(ctx, &restore) })
+	}
+	if d.tidiedAt.IsZero() {
+		d.tidiedAt = now
+	}
+	if d.backing.cancel == nil {
+		d.planBackup(image, now)
+	}
+}
+
+func (d *director) planBackup(image *metadata.Local, now time.Time) {
+	state, due := image.Backups(), time.Time{}
+	if interval, _ := image.BackupSchedule(); image.MayBackUp() {
+		due = backup.Due(interval, state.Last.Time, state.Failed.Time, now)
+	}
+	switch {
+	case state.Running:
+		d.start(&d.backing, func(ctx context.Context) { d.runBackup(ctx, state.Order) })
+	case !due.IsZero() && !due.After(now):
+		d.start(&d.backing, d.beginScheduled)
+	case d.url == "":
+		d.alarm.Set(due)
+	case now.Sub(d.tidiedAt) >= tidyInterval:
+		d.tidiedAt = now
+		d.start(&d.backing, func(ctx context.Context) { d.tidy(ctx, true) })
+	default:
+		d.alarm.Set(due)
+		d.alarm.Set(d.tidiedAt.Add(tidyInterval))
+	}
+}
+
+func (d *director) start(l *lane, job func(context.Context)) {
+	ctx, cancel := context.WithCancel(d.ctx)
+	l.cancel = cancel
+	d.Sys.Go(func() {
+		defer cancel()
+		job(ctx)
+		d.Sys.Send(d.self, &jobEnded{l})
+	})
+}
+
+func (l *lane) stop() {
+	if l.cancel != nil {
+		l.cancel()
+	}
+}
+
+func (b *Backups) beginScheduled(ctx context.Context) {
+	begun, err := controller.AskFor[metadata.Begun](ctx, b.Controller, metadata.BeginBackup{Token: rand.Uint64()})
+	if err != nil || begun.Err != nil {
+		b.Sys.Pause(ctx, retryPause)
+	}
+}
+
+// runBackup makes a backup, and writes its outcome to the metadata.
+func (b *Backups) runBackup(ctx context.Context, order metadata.BackupOrder) {
+	m := &maker{Backups: b, order: order}
+	b.making.Store(m)
+	defer b.making.Store(nil)
+	made, err := m.run(ctx)
+	if err != nil && (ctx.Err() != nil || b.Sys.IsEnding()) {
+		return
+	}
+	end := metadata.EndBackup{Number: order.Number, Made: made}
+	if err != nil {
+		end.Failure = textOf(err)
+		b.Sys.Logger.Error("backup failed", "err", err)
+	} else {
+		b.Sys.Logger.Info("backup is complete", "backup", made.ID, "bytes", made.Bytes, "copied_bytes", made.CopiedBytes)
+	}
+	for b.Controller.AskForError(ctx, end) != nil {
+		if !b.Sys.Pause(ctx, retryPause) {
+			return
+		}
+	}
+	if b.url != "" {
+		b.tidy(ctx, end.Failure != "") // what a failed backup has put may be what fills the store
+	}
+}
+
+// tidy deletes the expired backups of this cluster. It sweeps the store if any has expired, or if the caller says so.
+func (b *Backups) tidy(ctx context.Context, sweep bool) {
+	if err := b.expireAndSweep(ctx, sweep); err != nil && ctx.Err() == nil {
+		b.Sys.Logger.Warn("cannot delete expired backups and unused objects", "err", err)
+	}
+}
+
+func (b *Backups) expireAndSweep(ctx context.Context, sweep bool) error {
+	a, err := b.open("")
+	if err != nil {
+		return err
+	}
+	image := b.Sys.Image.Load()
+	refs, err := a.Backups(ctx, image.ClusterID())
+	if err != nil {
+		return err
+	}
+	expired := b.expired(image, refs)
+	if len(expired) > 0 {
+		if err := a.Forget(ctx, expired...); err != nil {
+			return err
+		}
+		b.Sys.Logger.Info("expired backups deleted", "count", len(expired))
+	}
+	if sweep || len(expired) > 0 {
+		if _, err := a.Sweep(ctx, image.ClusterID()); err != nil && !errors.Is(err, archive.ErrRunning) {
+			return err
+		}
+	}
+	return b.correctLast(ctx, a, image, refs)
+}
+
+// expired returns the backups that have expired. The last one that the image knows stays, and so does one that is being restored.
+func (b *Backups) expired(image *metadata.Local, refs []archive.Ref) []archive.Ref {
+	times := make([]time.Time, len(refs))
+	for i, ref := range refs {
+		times[i] = ref.Began()
+	}
+	_, retention := image.BackupSchedule()
+	restore := image.Restore()
+	return slices.DeleteFunc(slices.Clone(refs[:backup.Expired(times, retention, b.Sys.Now())]), func(ref archive.Ref) bool {
+		return ref.ID == image.Backups().Last.ID || restore.Runs() && ref.ID == restore.Backup
+	})
+}
+
+// correctLast corrects the image if its last backup is not among those in the store, which were listed after the image was loaded.
+func (b *Backups) correctLast(ctx context.Context, a *archive.Archive, image *metadata.Local, refs []archive.Ref) (err error) {
+	was := image.Backups().Last.ID
+	if was == "" || slices.ContainsFunc(refs, func(ref archive.Ref) bool { return ref.ID == was }) {
+		return nil
+	}
+	var last wire.Backup
+	if n := len(refs); n > 0 {
+		if last, err = a.Describe(ctx, refs[n-1]); err != nil && !errors.Is(err, archive.ErrDamaged) {
+			return err
+		}
+	}
+	return b.Controller.AskForError(ctx, metadata.CorrectLastBackup{Was: was, Last: last})
+}

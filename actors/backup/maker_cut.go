@@ -1,0 +1,149 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/cluster/backup"
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// cut carries out the steps of a backup.Cut.
+type cut struct {
+	*maker
+
+	id    uint64
+	image *metadata.Local // the metadata of the backup, once the step ReadMetadata is over
+	time  time.Time
+	ends  map[wire.BrokerID][]partitionEnd // has each broker that may hold records for the cut
+}
+
+type partitionEnd struct {
+	wire.TopicPartition
+	wire.CutEnd
+}
+
+func (c *cut) take(ctx context.Context) (err error) {
+	c.image = c.Sys.Image.Load()
+	// Each step would fail too, but only after it has delayed transactions.
+	for tp := range c.image.Leaderless() {
+		if t, _ := c.image.TopicByID(tp.Topic); !c.omits(t.Name) {
+			return fmt.Errorf("partition %d of topic %s has no leader", tp.Partition, t.Name)
+		}
+	}
+	rules := backup.NewCut(c.image, c.omits)
+	for rules.Step() != backup.Done {
+		image, err := c.step(ctx, rules)
+		if err == nil {
+			err = rules.Advance(image)
+		}
+		if err != nil {
+			if rules.Step() < backup.Release {
+				_ = c.hold(ctx, rules.Held(), true) // a hold also ends by itself
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// omits reports whether the backup lacks a topic because the topic is being restored.
+func (c *cut) omits(topic string) bool {
+	restore := c.image.Restore()
+	return restore.Runs() && restore.As == topic
+}
+
+// step carries out the present step. For a step that reads the metadata, it returns the image.
+func (c *cut) step(ctx context.Context, rules *backup.Cut) (*metadata.Local, error) {
+	requests, err := rules.Requests()
+	if err != nil {
+		return nil, err
+	}
+	switch step := rules.Step(); step {
+	case backup.Hold, backup.Release:
+		return nil, c.hold(ctx, requests, step == backup.Release)
+	case backup.ReadPositions, backup.ReadRecords:
+		return nil, c.readEnds(ctx, requests)
+	case backup.ReadMetadata, backup.ConfirmMetadata:
+		if err := c.Controller.AskForError(ctx, metadata.ConfirmBackup{Number: c.order.Number}); err != nil {
+			return nil, err
+		}
+		image := c.Sys.Image.Load()
+		if step == backup.ReadMetadata {
+			c.image, c.time = image, c.Sys.Now()
+		}
+		return image, nil
+	case backup.Done:
+	}
+	return nil, nil
+}
+
+// hold holds or releases shards of the transactions topic.
+func (c *cut) hold(ctx context.Context, shards map[wire.BrokerID][]wire.TopicPartition, release bool) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*wire.LongestHold)
+	defer cancel()
+	return forEach(shards, func(broker wire.BrokerID, own []wire.TopicPartition) error {
+		q := &wire.HoldTransactions{Cut: c.id, Release: release}
+		for _, tp := range own {
+			q.Shards = append(q.Shards, tp.Partition)
+		}
+		held, err := ask(ctx, c.Backups, broker, wire.KindHoldTransactions, q, c.Hold)
+		if err != nil {
+			return err
+		}
+		if len(held.Errs) != len(own) {
+			return fmt.Errorf("broker %d has answered for %d coordinators of transactions instead of %d", broker, len(held.Errs), len(own))
+		}
+		if err := cmp.Or(held.Errs...); err != nil {
+			return fmt.Errorf("broker %d cannot hold the commits of transactions for the backup: %s", broker, textOf(err))
+		}
+		return nil
+	})
+}
+
+// readEnds asks the leaders for the ends of partitions.
+func (c *cut) readEnds(ctx context.Context, partitions map[wire.BrokerID][]wire.TopicPartition) error {
+	for broker := range partitions {
+		c.ends[broker] = slices.Grow(c.ends[broker], len(partitions[broker]))
+	}
+	return forEach(partitions, func(broker wire.BrokerID, own []wire.TopicPartition) error {
+		q := &wire.CutPartitions{Cut: c.id, Partitions: make([]wire.CutPartition, len(own))}
+		for i, tp := range own {
+			q.Partitions[i] = wire.CutPartition{TopicPartition: tp, Saved: backup.Saved(c.logs[tp].Pieces)}
+		}
+		reply, err := ask(ctx, c.Backups, broker, wire.KindCutPartitions, q, c.copier.cut)
+		if err != nil {
+			return err
+		}
+		if len(reply.Ends) != len(own) {
+			return fmt.Errorf("broker %d has answered for %d partitions instead of %d", broker, len(reply.Ends), len(own))
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for i, end := range reply.Ends {
+			// A broker with an old image may lead in an earlier epoch, and miss what another leader has committed since.
+			if p, _ := c.image.Partition(own[i].Topic, own[i].Partition); end.Err == nil && end.LeaderEpoch < p.LeaderEpoch {
+				end.Err = wire.UnknownLeaderEpoch
+			}
+			if end.Err != nil {
+				t, _ := c.image.TopicByID(own[i].Topic)
+				return fmt.Errorf("broker %d cannot tell where partition %d of topic %s ends: %s", broker, own[i].Partition, t.Name, textOf(end.Err))
+			}
+			c.ends[broker] = append(c.ends[broker], partitionEnd{own[i], end})
+		}
+		return nil
+	})
+}
+
+// abandon tells the brokers to release the records of the cut. It does not wait, since a broker that misses the request does so later.
+func (c *cut) abandon() {
+	for broker := range c.ends {
+		c.Sys.Go(func() {
+			_, _ = ask(c.ctx, c.Backups, broker, wire.KindCopyRecords, &wire.CopyRecords{Cut: c.id, Stop: true}, c.copier.copy)
+		})
+	}
+}

@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/storage/archive"
+	"github.com/troupe-mq/troupe/storage/objects"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Restore begins a restore. First it checks all that can be checked without reading the records, so that most mistakes leave
+// the cluster unchanged.
+func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.BegunRestore, error) {
+	image := b.Sys.Image.Load()
+	order := metadata.BeginRestore{Token: rand.Uint64(), Topic: q.Topic, As: cmp.Or(q.As, q.Topic)}
+	var err error
+	if order.Configs, err = image.RestoreConfigs(q.Configs); err != nil {
+		return wire.BegunRestore{}, err
+	}
+	if q.Topic == "" && q.As != "" {
+		return wire.BegunRestore{}, wire.Errorf(wire.InvalidRequest, "a new name needs the topic that is to be restored")
+	}
+	a, err := b.choose(ctx, image, q, &order)
+	if err != nil {
+		return wire.BegunRestore{}, refusal(err)
+	}
+	m, saved, err := load(ctx, a, &order)
+	if err != nil {
+		return wire.BegunRestore{}, refusal(err)
+	}
+	if err := b.prepare(m, saved, &order); err != nil {
+		return wire.BegunRestore{}, refusal(err)
+	}
+	if err := a.CheckObjects(ctx, order.Cluster, m.Logs); err != nil {
+		return wire.BegunRestore{}, refusal(fmt.Errorf("backup %s cannot be restored: %w", m.ID, err))
+	}
+	number, err := b.begin(ctx, order)
+	if err != nil {
+		return wire.BegunRestore{}, err
+	}
+	return wire.BegunRestore{Number: number, Backup: m.Backup, Notes: b.notes(image, m, saved, &order)}, nil
+}
+
+// choose finds the backup that a request means, and writes its place into the order.
+func (b *Backups) choose(ctx context.Context, image *metadata.Local, q wire.RestoreBackup, order *metadata.BeginRestore) (a *archive.Archive, err error) {
+	if order.URL = b.url; q.URL != "" {
+		if order.URL, err = objects.ParseURL(q.URL); err != nil {
+			return nil, err
+		}
+	}
+	if a, err = b.open(order.URL); err != nil {
+		return nil, err
+	}
+	own := image.ClusterID()
+	if q.Topic == "" {
+		own = "" // a whole cluster is never restored from its own backup
+	}
+	if running := image.Restore(); running.Runs() && running.URL == order.URL && running.Topic == q.Topic && q.ID == "" {
+		q.ID = running.Backup // the operator repeats the request, and a newer backup may exist by now
+	}
+	ref, err := a.Find(ctx, q.ID, own)
+	order.Cluster, order.Backup = ref.Cluster, ref.ID
+	return a, err
+}
+
+func refOf(order *metadata.BeginRestore) archive.Ref {
+	return archive.Ref{Cluster: order.Cluster, ID: order.Backup}
+}
+
+// load reads the manifest of a restore, with its metadata.
+func load(ctx context.Context, a *archive.Archive, order *metadata.BeginRestore) (*archive.Manifest, *metadata.Saved, error) {
+	m, err := a.Load(ctx, refOf(order))
+	if err != nil {
+		return nil, nil, err
+	}
+	saved, err := metadata.DecodeSaved(m.Metadata)
+	if err != nil {
+		return nil, nil, fatalError{fmt.Errorf("backup %s: %w", m.ID, err)}
+	}
+	for _, t := range saved.Topics {
+		for number := range t.Partitions {
+			if _, has := m.Logs[wire.TopicPartition{Topic: t.ID, Partition: number}]; !has {
+				return nil, nil, fatalError{fmt.Errorf("backup %s lacks partition %d of topic %.300q", m.ID, number, t.Name)}
+			}
+		}
+	}
+	return m, saved, nil
+}
+
+// prepare completes the order. For a single topic, it removes the other topics from m and saved.
+func (b *Backups) prepare(m *archive.Manifest, saved *metadata.Saved, order *metadata.BeginRestore) (err error) {
+	if order.Topic == "" {
+		if order.Users = m.Secrets != nil && b.key.Reveal() != ""; order.Users {
+			_, err = archive.Unseal(b.key, refOf(order), m.Secrets)
+		}
+		return err
+	}
+	saved.Topics = slices.DeleteFunc(saved.Topics, func(t metadata.SavedTopic) bool { return t.Name != order.Topic || wire.IsInternalTopic(t.Name) })
+	if len(saved.Topics) == 0 {
+		return wire.Errorf(wire.ResourceNotFound,
+			"backup %s has no topic %.300q: if the topic was deleted before, name an older backup; \"troupe backup list\" shows them", m.ID, order.Topic)
+	}
+	order.Source = saved.Topics[0].ID
+	maps.DeleteFunc(m.Logs, func(tp wire.TopicPartition, _ archive.Log) bool { return tp.Topic != order.Source })
+	return nil
+}
+
+// notes returns what the operator should know about a restore.
+func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metadata.Saved, order *metadata.BeginRestore) (notes []string) {
+	note := func(applies bool, format string, args ...any) {
+		if applies {
+			notes = append(notes, fmt.Sprintf(format, args...))
+		}
+	}
+	whole := order.Topic == ""
+	note(whole && m.UsersLeftOut > 0, "users are left out (%d), because the backup was made without backup.key", m.UsersLeftOut)
+	note(whole && m.Users > 0 && !order.Users, "users are left out (%d), because this cluster has no backup.key", m.Users)
+	note(whole && m.ExcludedTopics > 0, "topics whose records the backup leaves out begin empty (%d)", m.ExcludedTopics)
+	note(!whole && !slices.ContainsFunc(slices.Collect(maps.Values(m.Logs)), func(l archive.Log) bool { return l.Start < l.End }),
+		"the backup has no records of topic %s", order.Topic)
+	var fewer, expiring []string
+	for _, t := range saved.Topics {
+		if wire.IsInternalTopic(t.Name) {
+			continue
+		}
+		if int(t.Factor) > image.Hosts() {
+			fewer = append(fewer, t.Name)
+		}
+		if expiresAtOnce(&t, order.Configs, b.Sys.Now().Sub(m.Time)) {
+			expiring = append(expiring, t.Name)
+		}
+	}
+	note(len(fewer) > 0, "the replication factor is lowered to the number of brokers, %d, for %s", image.Hosts(), some(fewer))
+	note(len(expiring) > 0, "retention will delete the restored records of %s at once, because the backup is older than retention.ms; "+
+		"to keep them, restore with retention.ms=-1", some(expiring))
+	return notes
+}
+
+// expiresAtOnce reports whether a topic keeps its records for less than the age of a backup.
+func expiresAtOnce(t *metadata.SavedTopic, override []metadata.Setting, age time.Duration) bool {
+	value := func(key string) string {
+		if i := slices.IndexFunc(override, func(s metadata.Setting) bool { return s.Key == key }); i >= 0 {
+			return override[i].Value
+		}
+		return t.Value(key)
+	}
+	retention, err := strconv.ParseInt(value("retention.ms"), 10, 64)
+	return err == nil && retention >= 0 && retention < age.Milliseconds() && strings.Contains(value("cleanup.policy"), "delete")
+}
+
+// some names the first few topics of a list.
+func some(topics []string) string {
+	const named = 3
+	if len(topics) > named {
+		return fmt.Sprintf("%s and %d more", strings.Join(topics[:named], ", "), len(topics)-named)
+	}
+	return strings.Join(topics, ", ")
+}

@@ -1,0 +1,105 @@
+package metadata
+
+import (
+	"errors"
+	"time"
+	"unicode/utf8"
+
+	"github.com/troupe-mq/troupe/cluster/backup"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// The broker keys that say where backups are.
+const (
+	KeyBackupURL         = "backup.url"
+	KeyBackupKey         = "backup.key"
+	KeyBackupEndpoint    = "backup.s3.endpoint"
+	KeyBackupRegion      = "backup.s3.region"
+	KeyBackupCredentials = "backup.s3.credentials"
+	KeyBackupAccessKeyID = "backup.s3.access.key.id"
+	KeyBackupSecretKey   = "backup.s3.secret.access.key"
+)
+
+const (
+	keyBackupInterval  = "backup.interval.ms"
+	keyBackupRetention = "backup.retention.ms"
+	keyBackupExclude   = "backup.exclude.topics"
+)
+
+// brokerBackupKeys are the broker keys of backups. A client cannot change the place, since it could then make the brokers send all
+// records to a store of its own.
+//
+// Kafka: has no such keys.
+var brokerBackupKeys = []ConfigKey{
+	{
+		Name: KeyBackupURL, Type: wire.TypeString, Unset: true,
+		Doc: "Where backups are stored: file:///DIRECTORY, which all brokers must share, or s3://BUCKET/PREFIX. All brokers need the same value.",
+	},
+	{
+		Name: KeyBackupKey, Type: wire.TypePassword, Unset: true, Sensitive: true, validate: validateBackupKey,
+		Doc: "The passphrase that encrypts the users in backups, with at least 16 characters. Without it, backups and restores leave users out.",
+	},
+	{
+		Name: KeyBackupEndpoint, Type: wire.TypeString, Unset: true,
+		Doc: "The URL of a store that is compatible with S3, such as https://s3.example.com:9000. Without it, the store is AWS.",
+	},
+	{Name: KeyBackupRegion, Type: wire.TypeString, Default: "us-east-1", Doc: "The region of the bucket with the backups."},
+	{
+		Name: KeyBackupCredentials, Type: wire.TypeString, Default: "static", validate: oneOf("static", "instance"),
+		Doc: "Where the credentials for the bucket come from. With static, from backup.s3.access.key.id and backup.s3.secret.access.key. " +
+			"With instance, from the role of the pod, container or machine; only then the broker asks the instance metadata service.",
+	},
+	{Name: KeyBackupAccessKeyID, Type: wire.TypeString, Unset: true, Doc: "The id of the access key for the bucket with the backups."},
+	{
+		Name: KeyBackupSecretKey, Type: wire.TypePassword, Unset: true, Sensitive: true,
+		Doc: "The secret of the access key for the bucket with the backups.",
+	},
+	{
+		Name: keyBackupInterval, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
+		Doc: "The time between two scheduled backups, in milliseconds. With -1, only \"troupe backup create\" makes backups.",
+	},
+	{
+		Name: keyBackupRetention, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
+		Doc: "The age at which the cluster deletes its backups, in milliseconds, or -1 to keep them. The newest backup always stays.",
+	},
+	{
+		Name: keyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
+		Doc: "The topics whose records backups leave out, separated by commas. In a name, * stands for any characters.",
+	},
+}
+
+func validateBackupKey(value string) error {
+	if utf8.RuneCountInString(value) < 16 {
+		return errors.New("it must have at least 16 characters")
+	}
+	return nil
+}
+
+func offOrAtLeastSecond(value string) error {
+	if value != "-1" && atLeast(1000)(value) != nil {
+		return errors.New("it must be at least 1000, or -1 to turn it off")
+	}
+	return nil
+}
+
+func validatePatterns(value string) error {
+	for _, pattern := range splitList(value) {
+		if err := backup.ValidatePattern(pattern); err != nil {
+			return errors.New(wire.Sentence(err))
+		}
+	}
+	return nil
+}
+
+// BackupSchedule returns backup.interval.ms and backup.retention.ms. Each is 0 if it is turned off.
+func (l *Local) BackupSchedule() (interval, retention time.Duration) {
+	const longest = 100 * 365 * 24 * time.Hour // a time plus such a duration does not overflow
+	of := func(key string) time.Duration { return min(durationOrMax(max(l.Number(key), 0)), longest) }
+	return of(keyBackupInterval), of(keyBackupRetention)
+}
+
+// BackupExclusions returns the patterns in backup.exclude.topics.
+func (l *Local) BackupExclusions() []string {
+	value, _ := l.Value(keyBackupExclude)
+	return splitList(value)
+}

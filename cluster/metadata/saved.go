@@ -1,0 +1,158 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Saved is the metadata in a backup. It has nothing about brokers, and no secrets.
+type Saved struct {
+	MetadataVersion uint16
+	NextProducerID  wire.ProducerID
+	Topics          []SavedTopic // sorted by name
+	Settings        []Setting    // of all brokers, and of groups
+	ACLs            []wire.ACL
+	Quotas          []wire.QuotaEntry
+}
+
+// SavedTopic is a topic in a backup.
+type SavedTopic struct {
+	ID          wire.TopicID
+	Name        string
+	Partitions  int32
+	Factor      int32            // replication factor
+	LeaderEpoch wire.LeaderEpoch // highest one of all partitions
+	Configs     []Setting
+	// Inherited has the values that the topic has taken from the brokers' settings, for the keys in inheritedKeys.
+	Inherited []Setting
+}
+
+// inheritedKeys decide which records a topic keeps. A restored topic must keep their values, also if the brokers of the new cluster
+// have other defaults in their files.
+var inheritedKeys = []string{"cleanup.policy", keyDurability, "retention.bytes", "retention.ms"}
+
+// Save returns the metadata for a backup, and the users. It leaves out the topics for which omit returns true.
+func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredentials) {
+	s := &Saved{MetadataVersion: l.metadataVersion(), NextProducerID: l.nextProducerID, ACLs: l.acls.All(), Quotas: l.quotas.All()}
+	s.Settings = slices.DeleteFunc(slices.Clone(l.clusterConfigs), func(s Setting) bool { return !isPortable(s.Key) })
+	for _, name := range l.TopicNames() {
+		if name != wire.TransactionsTopic && !omit(name) {
+			s.Topics = append(s.Topics, l.topicByName(name).save(l.sources()))
+		}
+	}
+	var users []wire.AlterCredentials
+	for c := range l.users.all.all() {
+		if n := len(users); n == 0 || users[n-1].User != c.user {
+			users = append(users, wire.AlterCredentials{User: c.user})
+		}
+		last := &users[len(users)-1]
+		last.Set = append(last.Set, wire.MechanismCredential{Mechanism: c.mechanism, Credential: c.credential})
+	}
+	return s, users
+}
+
+// isPortable reports whether a setting of all brokers also fits another cluster. Settings of machines, listeners and backups do not.
+// With the last ones, a drill would act like production.
+func isPortable(key string) bool {
+	if strings.HasPrefix(key, groupPrefix) {
+		return true
+	}
+	k, known := LookupBrokerKey(key)
+	in := func(table []ConfigKey) bool {
+		return slices.ContainsFunc(table, func(k ConfigKey) bool { return k.Name == key })
+	}
+	ofListener := strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") || strings.Contains(key, "listener")
+	return known && !k.Sensitive && k.Type != wire.TypePassword && !ofListener && key != keyVoters && !in(brokerBackupKeys) && !in(brokerDirKeys)
+}
+
+func (t *topic) save(src sources) SavedTopic {
+	s := SavedTopic{ID: t.id, Name: t.name, Partitions: t.partitions}
+	for p := range t.all {
+		s.Factor, s.LeaderEpoch = max(s.Factor, int32(len(p.target()))), max(s.LeaderEpoch, p.leaderEpoch)
+	}
+	namesBrokers := func(s Setting) bool { return strings.HasSuffix(s.Key, ".replication.throttled.replicas") }
+	s.Configs = slices.DeleteFunc(slices.Clone(t.configs), namesBrokers)
+	for _, key := range inheritedKeys {
+		if _, own := setting(t.configs, key); own {
+			continue
+		}
+		value := topicValue(key, nil, src).text()
+		if key == keyDurability { // it was fixed when the topic was created
+			value = map[bool]string{false: "fsync", true: "replicated"}[t.replicated]
+		}
+		s.Inherited = append(s.Inherited, Setting{key, value})
+	}
+	return s
+}
+
+// Value returns the value that a key in inheritedKeys had when the backup was made.
+func (t *SavedTopic) Value(key string) string {
+	if value, own := setting(t.Configs, key); own {
+		return value
+	}
+	value, _ := setting(t.Inherited, key)
+	return value
+}
+
+// Encode returns the bytes for a backup. Later versions can append fields to each struct.
+func (s *Saved) Encode() []byte {
+	f := &codec{w: new(writer)}
+	f.structure(s.fields)
+	return f.w.b
+}
+
+// DecodeSaved decodes what Saved.Encode has returned, perhaps in another version of Troupe.
+func DecodeSaved(b []byte) (*Saved, error) {
+	s, f := new(Saved), &codec{r: &reader{b: b, left: 1}}
+	f.structure(s.fields)
+	if err := f.r.end("the metadata of the backup"); err != nil {
+		return nil, err
+	}
+	if s.MetadataVersion > LatestMetadataVersion {
+		return nil, fmt.Errorf("the backup has metadata version %d: %w: install a newer version of Troupe", s.MetadataVersion, ErrTooNew)
+	}
+	return s, nil
+}
+
+func (s *Saved) fields(f *codec) {
+	number(f, &s.MetadataVersion)
+	number(f, &s.NextProducerID)
+	list(f, &s.Topics, (*SavedTopic).fields)
+	f.settings(&s.Settings)
+	list(f, &s.ACLs, aclFields)
+	list(f, &s.Quotas, func(entry *wire.QuotaEntry, f *codec) { quotaFields(&entry.Entity, &entry.Values, f) })
+}
+
+func (t *SavedTopic) fields(f *codec) {
+	f.topicID(&t.ID)
+	text(f, &t.Name)
+	number(f, &t.Partitions, &t.Factor)
+	number(f, &t.LeaderEpoch)
+	f.settings(&t.Configs)
+	f.settings(&t.Inherited)
+}
+
+// EncodeUsers returns the bytes of the users for a backup. They are secret.
+func EncodeUsers(users []wire.AlterCredentials) []byte {
+	f := &codec{w: new(writer)}
+	list(f, &users, savedUser)
+	return f.w.b
+}
+
+// DecodeUsers decodes what EncodeUsers has returned.
+func DecodeUsers(b []byte) (users []wire.AlterCredentials, err error) {
+	f := &codec{r: &reader{b: b, left: 1}}
+	list(f, &users, savedUser)
+	return users, f.r.end("the users of the backup")
+}
+
+func savedUser(u *wire.AlterCredentials, f *codec) {
+	text(f, &u.User)
+	list(f, &u.Set, func(c *wire.MechanismCredential, f *codec) {
+		number(f, &c.Mechanism)
+		credentialFields(&c.Credential, f)
+	})
+}

@@ -1,0 +1,170 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/objects"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// The object ID.running keeps sweeps away while a backup is being made. Its maker puts it again after each renewAfter. A sweep
+// removes an object that is older than abandonedAfter, because its maker has died.
+const (
+	renewAfter     = 5 * time.Minute
+	abandonedAfter = time.Hour
+)
+
+// Draft is a backup that is being made. Only one goroutine at a time may use it.
+type Draft struct {
+	Ref
+
+	archive *Archive
+	renewed time.Time
+	doubt   bool // the manifest may exist, or may still appear
+}
+
+// Begin begins a backup of a cluster. The caller must call End. Begin also returns the logs of the newest backup, as far as their
+// objects still exist. No sweep removes these objects before End.
+func (a *Archive) Begin(ctx context.Context, cluster string) (*Draft, Logs, error) {
+	refs, err := a.Backups(ctx, cluster)
+	if err != nil {
+		return nil, nil, err
+	}
+	now := a.now()
+	d := &Draft{Ref: Ref{cluster, newID(now)}, archive: a, renewed: now}
+	if n := len(refs); n > 0 && refs[n-1].Began().After(now.Add(-time.Millisecond)) {
+		d.ID = newID(refs[n-1].Began().Add(time.Millisecond)) // ids must ascend, also if a clock is wrong
+	}
+	if err := a.store.Put(ctx, d.running(), nil); err != nil {
+		return nil, nil, err
+	}
+	if len(refs) == 0 {
+		return d, Logs{}, nil
+	}
+	logs, err := a.intactLogs(ctx, refs[len(refs)-1])
+	if err != nil {
+		return nil, nil, errors.Join(err, d.End(ctx))
+	}
+	return d, logs, nil
+}
+
+// intactLogs returns the logs of a backup. Each one ends before its first piece whose object is missing or too short.
+func (a *Archive) intactLogs(ctx context.Context, ref Ref) (Logs, error) {
+	m, err := a.Load(ctx, ref)
+	if errors.Is(err, objects.ErrNotFound) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrTooNew) {
+		return Logs{}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	sizes, err := a.sizes(ctx, ref.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	for tp, log := range m.Logs {
+		if i := slices.IndexFunc(log.Pieces, sizes.lack); i >= 0 {
+			m.Logs[tp] = Log{Start: log.Start, End: max(log.Start, log.Pieces[i].From), Pieces: log.Pieces[:i]}
+		}
+	}
+	return m.Logs, nil
+}
+
+// sizes has the size of each data object of a cluster, by name.
+type sizes map[string]int64
+
+func (a *Archive) sizes(ctx context.Context, cluster string) (sizes, error) {
+	listed, err := a.store.List(ctx, dataOf(cluster))
+	all := make(sizes, len(listed))
+	for _, o := range listed {
+		all[o.Key[len(dataOf(cluster)):]] = o.Bytes
+	}
+	return all, err
+}
+
+func (s sizes) lack(p wire.BackupPiece) bool { return s[p.Object] < p.Position+p.Bytes }
+
+// CheckObjects returns an error that names an object of the logs that is missing or too short. It does not read the objects.
+func (a *Archive) CheckObjects(ctx context.Context, cluster string, logs Logs) error {
+	sizes, err := a.sizes(ctx, cluster)
+	if err != nil {
+		return err
+	}
+	for _, tp := range logs.sorted() {
+		if i := slices.IndexFunc(logs[tp].Pieces, sizes.lack); i >= 0 {
+			name := logs[tp].Pieces[i].Object
+			if _, exists := sizes[name]; exists {
+				return damaged(dataOf(cluster)+name, "it ends early")
+			}
+			return fmt.Errorf("%s: %w", dataOf(cluster)+name, objects.ErrNotFound)
+		}
+	}
+	return nil
+}
+
+// Renew shows sweeps that the backup is still being made. The caller must call it at least every few minutes.
+func (d *Draft) Renew(ctx context.Context) error {
+	now := d.archive.now()
+	if now.Sub(d.renewed) < renewAfter {
+		return nil
+	}
+	if err := d.checkAlive(ctx); err != nil {
+		return err
+	}
+	d.renewed = now
+	return d.archive.store.Put(ctx, d.running(), nil)
+}
+
+// checkAlive returns an error if a sweep may have taken the backup for abandoned.
+func (d *Draft) checkAlive(ctx context.Context) error {
+	if paused := d.archive.now().Sub(d.renewed); paused > abandonedAfter/2 {
+		return fmt.Errorf("the backup has paused for %s, so its objects may have been deleted", paused.Round(time.Minute))
+	}
+	return d.archive.checkRunning(ctx, d.Ref)
+}
+
+func (a *Archive) checkRunning(ctx context.Context, ref Ref) error {
+	r, err := a.store.Get(ctx, ref.running(), 0, -1)
+	if err != nil {
+		return err
+	}
+	return r.Close()
+}
+
+// Complete makes the backup exist. It fills in the ids and sizes of m.
+func (d *Draft) Complete(ctx context.Context, m *Manifest) error {
+	m.ID, m.ClusterID, m.Bytes, m.CopiedBytes = d.ID, d.Cluster, 0, 0
+	for _, log := range m.Logs {
+		for _, p := range log.Pieces {
+			if m.Bytes += p.Bytes; strings.HasPrefix(p.Object, d.ID+"/") {
+				m.CopiedBytes += p.Bytes
+			}
+		}
+	}
+	if err := m.Logs.validate(); err != nil {
+		return fmt.Errorf("the backup would have a gap, which is a bug: %w", err)
+	}
+	content, err := m.encode()
+	if err == nil {
+		err = d.archive.CheckObjects(ctx, d.Cluster, m.Logs)
+	}
+	if err == nil {
+		err = d.checkAlive(ctx)
+	}
+	if err == nil {
+		err = d.archive.store.Put(ctx, d.manifest(), content)
+		d.doubt = err != nil
+	}
+	return err
+}
+
+// End allows sweeps again. If the manifest may still appear, they have to wait until the backup counts as abandoned.
+func (d *Draft) End(ctx context.Context) error {
+	if d.doubt {
+		return nil
+	}
+	return d.archive.store.Delete(ctx, d.running())
+}
