@@ -117,6 +117,9 @@ func (h *harness) apply(e Effects) {
 			h.answer(a)
 		}
 	}
+	for _, a := range e.Holds {
+		h.answer(Answer{Call: a.Call, Reply: &wire.TransactionProducer{Err: a.Err}}) // in the form that harness.expect checks
+	}
 	h.sends = append(h.sends, e.Sends...)
 	if !h.silent {
 		h.write(h.refuses)

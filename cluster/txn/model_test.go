@@ -76,6 +76,11 @@ func playRandomly(t *testing.T, seed uint64) {
 				clear(asked)
 				h.load()
 			}
+		case 19:
+			call = [...]func(uint64) Call{h.hold, h.hold, h.release}[r.IntN(3)](r.Uint64N(2))
+		}
+		if hold := h.c.hold; hold != nil && hold.confirmed && h.c.counts[prepareCommit] > 0 {
+			t.Fatalf("commits without all markers during a confirmed hold = %d, want 0", h.c.counts[prepareCommit])
 		}
 		if call != 0 {
 			asked[call] = id
@@ -83,7 +88,7 @@ func playRandomly(t *testing.T, seed uint64) {
 		for call, id := range asked {
 			if reply, ok := h.answers[call]; ok {
 				delete(asked, call)
-				if producer, ok := reply.(*wire.TransactionProducer); ok && producer.Err == nil {
+				if producer, ok := reply.(*wire.TransactionProducer); ok && producer.Err == nil && producer.Next.Producer > 0 {
 					if producer.Next.Epoch > lastEpoch || producer.Next.Epoch < 0 {
 						t.Fatalf("next epoch of a producer = %d, want 0 to %d", producer.Next.Epoch, lastEpoch)
 					}
@@ -102,7 +107,7 @@ func playRandomly(t *testing.T, seed uint64) {
 		}
 	}
 	for id, x := range h.c.ids {
-		if x.state == ongoing || x.state.prepared() || len(x.waiting) > 0 {
+		if x.state == ongoing || x.state.prepared() || len(x.waiting)+len(x.delayed) > 0 {
 			t.Errorf("transaction %s is in the state %s with %d waiting requests, want it to end", id, x.state.name(), len(x.waiting))
 		}
 	}
