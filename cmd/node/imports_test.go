@@ -71,7 +71,7 @@ var mayImport = map[string][]string{
 	"cluster/recording/recordingtest": {"cluster/recording"},
 	"cluster/sim":                     {"wire", "cluster/balance", "cluster/replica", "cluster/metadata", "cluster/sim/play"},
 	"cluster/sim/groups":              {"wire", "wire/rights/rightstest", "cluster/group", "cluster/sim/play"},
-	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/sim/play"},
+	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/backup", "cluster/sim/play"},
 	"cluster/sim/shares":              {"wire", "cluster/share", "cluster/sim/play"},
 	"cluster/sim/balancing":           {},
 	"cluster/sim/play":                {},

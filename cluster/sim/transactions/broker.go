@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/sim/play"
+	"github.com/troupe-mq/troupe/cluster/txn"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -16,6 +17,7 @@ type broker struct {
 	image   *image           // latest metadata image that the broker has received
 	leading []*leader        // partitions that the broker leads according to its image
 	links   [4]time.Duration // when the last message to each broker arrives, by broker id
+	cuts    txn.Cuts
 }
 
 func (b *broker) name() string { return "broker " + string('0'+rune(b.id)) }
@@ -27,7 +29,7 @@ func (b *broker) start() {
 		return
 	}
 	b.process = &play.Process{}
-	b.image = b.w.image
+	b.image, b.cuts = b.w.image, txn.Cuts{}
 	b.w.Note(b.name(), "starts")
 	for _, p := range b.w.partitions {
 		if p.leader == nil && !p.deleted {

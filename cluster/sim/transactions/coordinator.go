@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +18,10 @@ type coordinator struct {
 	rules   *txn.Coordinator
 	loading bool
 	calls   map[txn.Call]func(wire.TransactionReply, error)
-	order   []txn.Call // keys of coordinator.calls, oldest first, so that a seed always gives the same run
+	order   []txn.Call               // keys of coordinator.calls, oldest first, so that a seed always gives the same run
+	holds   map[txn.Call]func(error) // holds and releases without an answer
+
+	allocatedAt time.Duration // when the last requested producer id arrives
 
 	emitted   uint64 // number of txn.Effects with records so far
 	committed uint64 // number of these Effects whose records are committed
@@ -28,6 +32,7 @@ type coordinator struct {
 
 func newCoordinator(l *leader) *coordinator {
 	c := &coordinator{w: l.w, loading: true, calls: make(map[txn.Call]func(wire.TransactionReply, error)), rules: txn.New(l.w.config, l.epoch)}
+	c.holds = make(map[txn.Call]func(error))
 	c.appends = appends{leader: l, fail: c.restart}
 	c.rules.Mutate(txn.Mutant(l.w.mutant))
 	c.load(func(b *batch) {
@@ -59,7 +64,10 @@ func (c *coordinator) end(why error) {
 			answer(nil, notCoordinator(why))
 		}
 	}
-	c.calls, c.order = nil, nil
+	for _, id := range slices.Sorted(maps.Keys(c.holds)) {
+		c.holds[id](notCoordinator(why))
+	}
+	c.calls, c.order, c.holds = nil, nil, nil
 }
 
 // notCoordinator returns the error that clients get when a coordinator ends.
@@ -80,10 +88,14 @@ func (c *coordinator) handle(q wire.TransactionRequest, answer func(wire.Transac
 	c.calls[id] = answer
 	c.order = append(c.order, id)
 	c.perform(c.rules.Handle(q, id, c.leader.broker.image, c.leader.broker.clock()))
+	if end, ok := q.(*wire.EndTransaction); ok && c.w.profile.Cuts && c.calls[id] != nil {
+		c.checkDelay(end, id)
+	}
 }
 
 // perform carries out the effects that a method of txn.Coordinator has returned.
 func (c *coordinator) perform(e txn.Effects) {
+	c.answerHolds(e.Holds)
 	var held []func()
 	for _, a := range e.Answers {
 		answer := c.calls[a.Call]
@@ -222,8 +234,9 @@ func (l *leader) receiveMarker(m *wire.TransactionMarker, done func(error)) {
 
 // allocate asks the controller for a producer id.
 func (c *coordinator) allocate() {
-	b := c.leader.broker
-	c.w.At(c.w.delay(), c.leader.process, func() {
+	b, delay := c.leader.broker, c.w.delay()
+	c.allocatedAt = max(c.allocatedAt, c.w.Now()+delay)
+	c.w.At(delay, c.leader.process, func() {
 		if c.over {
 			return
 		}

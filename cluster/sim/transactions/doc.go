@@ -1,4 +1,4 @@
-// Package transactions simulates transactions with the rules of packages txn, replica and group. It has three brokers
+// Package transactions simulates transactions with the rules of packages txn, replica, group and backup. It has three brokers
 // with leaders and coordinators, transactional clients, consumers, and a network that loses, delays and repeats messages.
 // The clients use both versions of the transaction protocol, wire.TransactionV1 and wire.TransactionV2. One schedule and
 // one source of randomness drive everything, so a seed always gives the same run.
@@ -7,6 +7,8 @@
 //	└── producer             one process of the program: it makes one transaction after the other
 //	    └── member           its member of a consumer group, if the program consumes the input topic
 //	reader                   a consumer with read_committed
+//	monitor                  a consumer with read_uncommitted, which commits its positions without a transaction
+//	cutter                   takes the cuts of backups with backup.Cut; only in the runs with an even seed
 //
 //	broker                   a broker with its own clock and metadata image
 //	└── leader               a partition that the broker leads: replica.Producers, replica.Guards and the log
@@ -31,7 +33,16 @@
 //   - the coordinator never changes a decision in its log, and no producer gets epoch 32767
 //   - the coordinator of a group returns the committed offsets that follow from its log
 //
-// After the faults have ended, every client must commit transactions again. Then the clients stop, and all transactions
+// Each valid cut is restored: the logs end at the cut, and then get an abort marker for each open transaction. These
+// invariants are checked for cuts (restore.go, hold.go):
+//
+//   - each transaction is whole or absent, with its offsets, and none stays open
+//   - a transaction is whole if it was committed before the cut began
+//   - no committed position is ahead of its records
+//   - a hold delays the end of a transaction for at most wire.LongestHold
+//
+// After the faults have ended, a cut must be valid, and every client must commit transactions again.
+// Then the clients stop, and all transactions
 // must end: no coordinator has an open transaction, and every consumer reaches the end of the log. The consumers must
 // have received all batches of each committed transaction, and none of the aborted ones. Exactly the input records
 // below the committed offsets must have been processed (settled.go).

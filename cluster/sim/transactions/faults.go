@@ -23,6 +23,7 @@ func (w *World) fault() {
 		play.If(p.Tools, w.useTool),
 		play.If(p.Compact, w.compact),
 		play.If(p.Expire, w.expireProducers),
+		play.If(p.Cuts && p.Kill, w.changeController),
 	)
 }
 

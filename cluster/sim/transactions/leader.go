@@ -22,6 +22,7 @@ type leader struct {
 	over    bool
 
 	log           *log
+	epochStart    wire.Offset // log end offset at the election
 	highWatermark wire.Offset
 	lastStable    wire.Offset // largest last stable offset that a consumer has seen
 	producers     *replica.Producers
@@ -29,6 +30,10 @@ type leader struct {
 	waiting       []waiting
 
 	shard shard // nil unless the partition belongs to an internal topic
+
+	// The last hold that a coordinator of this leader has confirmed. Only mutants use it.
+	heldCut uint64
+	heldBy  *coordinator
 }
 
 // shard is a coordinator of transactions or groups, which stores its state in one partition of an internal topic.

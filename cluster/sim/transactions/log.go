@@ -24,6 +24,10 @@ type partition struct {
 	committed wire.Offset
 	stalled   time.Duration // until this time, the followers acknowledge no batch
 
+	// A broker is elected only if it has all committed batches, so it has followed the leader that has committed the last one.
+	committedIn wire.LeaderEpoch    // epoch of that leader
+	followed    [4]wire.LeaderEpoch // committedIn at the last election of each broker, by broker id
+
 	open      map[wire.ProducerID][]*batch // committed batches of transactions without a committed marker
 	delivered []*batch                     // what consumers with read_committed have received
 }
@@ -110,7 +114,8 @@ func (w *World) elect(p *partition) {
 	w.stats.Lost += int64(p.log.end - keep)
 	p.log = p.log.truncated(keep, w.mutant)
 	p.epoch++
-	p.leader = &leader{partition: p, broker: b, process: b.process, epoch: p.epoch, log: p.log, highWatermark: known}
+	p.followed[b.id] = p.committedIn
+	p.leader = &leader{partition: p, broker: b, process: b.process, epoch: p.epoch, log: p.log, epochStart: keep, highWatermark: known}
 	if w.Traced() {
 		w.Note(p.name(), "%s leads in epoch %d: log end %d, end of the committed records %d, high watermark %d", b.name(), p.epoch, keep, p.committed, known)
 	}
@@ -125,6 +130,7 @@ func (p *partition) commit(l *leader, upTo wire.Offset) {
 	}
 	for i := p.log.index(p.committed); i < len(p.log.batches) && p.log.batches[i].base < upTo; i++ {
 		p.w.truth.onCommitted(p, p.log.batches[i])
+		p.committedIn = l.epoch
 	}
 	p.committed = max(p.committed, upTo)
 	l.advance(p.committed)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/sim/play"
 	"github.com/troupe-mq/troupe/cluster/txn"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // Mutant names a deliberate bug, which disables one rule.
@@ -32,6 +33,17 @@ const (
 	StableFetchIgnoresPending Mutant = "stable-fetch-ignores-pending"
 	AbortedRecordReplacesKey  Mutant = "aborted-record-replaces-key"
 	MarkerCompactedBeforeData Mutant = "marker-compacted-before-data"
+
+	NoHold                     Mutant = "no-hold"
+	HoldIgnoresMarkers                = Mutant(txn.HoldIgnoresMarkers)
+	HoldSurvivesCoordinator    Mutant = "hold-survives-coordinator"
+	ReplacedCoordinatorTrusted Mutant = "replaced-coordinator-trusted"
+	ExpiredHoldConfirmed       Mutant = "expired-hold-confirmed"
+	RepeatedHoldAdmitted       Mutant = "repeated-hold-admitted"
+	HoldTooLong                Mutant = "hold-too-long"
+	PositionsAfterRecords      Mutant = "positions-after-records"
+	EndBeforeCaughtUp          Mutant = "end-before-caught-up"
+	RestoreLeavesOpen          Mutant = "restore-leaves-open"
 )
 
 // Mutants has all mutants of this simulation.
@@ -79,6 +91,46 @@ var Mutants = play.Mutants[Profile]{
 		Focus: compacting,
 	},
 	{Name: MarkerCompactedBeforeData, Does: "compaction removes a marker before the records of its transaction", Focus: compacting},
+	{Name: NoHold, Does: "a cut does not hold the coordinators", Focus: cutting},
+	{Name: HoldIgnoresMarkers, Does: "a coordinator confirms a hold while a commit lacks markers", Focus: func(p *Profile) {
+		cutting(p)
+		p.SlowAppends = true
+	}},
+	{Name: HoldSurvivesCoordinator, Does: "a coordinator confirms the release of its predecessor's hold", Focus: func(p *Profile) {
+		cutting(p)
+		p.Restart = true
+	}},
+	{Name: ReplacedCoordinatorTrusted, Does: "a cut does not check at its end that the coordinators have not moved", Focus: func(p *Profile) {
+		cutting(p)
+		p.CutMoves, p.SlowImages, p.Processors, p.Faults = true, true, 3, 20*time.Second
+	}},
+	{Name: ExpiredHoldConfirmed, Does: "a coordinator confirms the release of an expired hold", Focus: cuttingSlowly},
+	{Name: RepeatedHoldAdmitted, Does: "a late copy of a hold begins the expired hold again", Focus: func(p *Profile) {
+		cuttingSlowly(p)
+		p.Late, p.Faults = true, 20*time.Second
+	}},
+	{Name: HoldTooLong, Does: "a hold delays commits for more than a second", Focus: cuttingSlowly},
+	{Name: PositionsAfterRecords, Does: "a cut reads the positions of groups after the records", Focus: func(p *Profile) {
+		cutting(p)
+		p.Lossy, p.SlowCuts, p.Pause = true, 0, 200*time.Millisecond
+	}},
+	{Name: EndBeforeCaughtUp, Does: "a cut takes the high watermark of a new leader that has not caught up", Focus: func(p *Profile) {
+		cutting(p)
+		p.Move, p.SlowCuts = true, 0
+	}},
+	{Name: RestoreLeavesOpen, Does: "a restore does not abort the open transactions", Focus: cutting},
+}
+
+// cutting enables cuts among busy clients. It disables the faults that make most cuts fail.
+func cutting(p *Profile) {
+	p.Cuts, p.SlowCuts, p.Writers, p.Pause, p.FaultEvery = true, 600*time.Millisecond, 3, 20*time.Millisecond, 300*time.Millisecond
+	p.Kill, p.Move, p.Restart, p.PauseBroker, p.SlowAppends, p.Lossy, p.Refuse, p.SlowClients = false, false, false, false, false, false, false, false
+	p.Crash, p.Zombies, p.Topics, p.Tools, p.Compact, p.Expire = false, false, false, false, false, false
+}
+
+func cuttingSlowly(p *Profile) {
+	cutting(p)
+	p.SlowCuts = 2 * wire.LongestHold
 }
 
 func moving(p *Profile) { p.Move, p.Kill, p.SlowAppends = true, true, true }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/group"
+	"github.com/troupe-mq/troupe/cluster/sim/play"
 	"github.com/troupe-mq/troupe/cluster/txn"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -25,6 +26,10 @@ type Profile struct {
 	Faults     time.Duration // duration of the phase with faults
 	FaultEvery time.Duration // average time between two faults
 
+	Cuts     bool          // a backup takes cuts
+	SlowCuts time.Duration // longest pause between two steps of a cut
+	CutMoves bool          // coordinators of transactions often move between two steps of a cut
+
 	OldClients bool // some clients use TransactionV1
 	Exhausted  bool // the epochs of all producers are nearly used up at the start
 
@@ -35,7 +40,7 @@ type Profile struct {
 	Kill, Move, Restart, PauseBroker, Crash, Zombies, Topics, Tools, Compact, Expire bool
 }
 
-func drawProfile(random *rand.Rand, focus Mutant) Profile {
+func drawProfile(random *rand.Rand, seed uint64, focus Mutant) Profile {
 	half := func() bool { return random.IntN(2) == 0 }
 	seldom := func() bool { return random.IntN(4) == 0 }
 	pick := func(of ...time.Duration) time.Duration { return of[random.IntN(len(of))] }
@@ -55,6 +60,9 @@ func drawProfile(random *rand.Rand, focus Mutant) Profile {
 		Lossy: half(), Late: half(), Refuse: seldom(), Skew: half(), SlowAppends: half(), SlowImages: half(), SlowClients: half(),
 		Kill: half(), Move: half(), Restart: seldom(), PauseBroker: seldom(), Crash: half(), Zombies: half(), Topics: seldom(), Tools: half(),
 		Compact: half(), Expire: half(),
+	}
+	if seed%2 == 0 && focus == play.None { // a mutant that needs cuts enables them in its focus
+		p.Cuts, p.SlowCuts, p.CutMoves = true, pick(0, 200*time.Millisecond, 1500*time.Millisecond), seldom()
 	}
 	Mutants.Focus(focus, &p)
 	return p

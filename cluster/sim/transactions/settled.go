@@ -16,7 +16,7 @@ const recovery = 20 * time.Second
 func (p *Profile) settled() time.Duration { return p.Timeout + abortInterval + 10*time.Second }
 
 // checkProgress checks the commits since the faults ended. Each write-only program must have committed a transaction, and so must at
-// least one member of the group. checkProgress returns a problem, or "" if there is none.
+// least one member of the group. If the seed takes cuts, one must be valid. checkProgress returns a problem, or "" if there is none.
 func (w *World) checkProgress() string {
 	inGroup := 0
 	for _, a := range w.programs {
@@ -28,6 +28,9 @@ func (w *World) checkProgress() string {
 	}
 	if inGroup == 0 && w.profile.Processors > 0 {
 		return "no member of the group has committed anything since the faults ended"
+	}
+	if w.profile.Cuts && w.calmCuts == 0 {
+		return "no cut has been valid since the faults ended"
 	}
 	return ""
 }
@@ -81,7 +84,7 @@ func (w *World) checkPartition(p *partition) string {
 		if s.loading || len(s.queue) > 0 {
 			return "the coordinator still loads its partition or appends records"
 		}
-		if len(s.calls) > 0 {
+		if len(s.calls)+len(s.holds) > 0 {
 			return "a request has no answer"
 		}
 		if found := s.compareWithLog(); found != "" {

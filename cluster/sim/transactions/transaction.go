@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"slices"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -19,13 +20,15 @@ type transaction struct {
 	added         bool // the coordinator has added partitions at the request of the client
 	missing       int  // number of batches that no leader has acknowledged
 	offsetsAcked  bool
-	offsetsLogged bool // the offsets topic has the offsets; they take effect once the transaction is committed
-	over          bool // the client sends no further batches
-	asked         bool // the client has asked to commit
-	incarnation   int  // member.incarnation when the transaction began; it differs if the group has removed the member since
+	offsetsLogged bool        // the offsets topic has the offsets; they take effect once the transaction is committed
+	offsetsAt     wire.Offset // where the offsets topic has them first
+	over          bool        // the client sends no further batches
+	asked         bool        // the client has asked to commit
+	incarnation   int         // member.incarnation when the transaction began; it differs if the group has removed the member since
 
-	fate     fate
-	evidence evidence // the first evidence of how the transaction has ended
+	fate      fate
+	decidedAt time.Duration // when the first evidence was found
+	evidence  evidence      // the first evidence of how the transaction has ended
 }
 
 type fate int
@@ -104,11 +107,13 @@ func (w *World) someOutput(topics ...string) *partition {
 	return all[w.Random.IntN(len(all))]
 }
 
-// The ids of the two consumer groups. The members of "processors" consume the input topic. The group "ledger" has no members.
-// Each transaction that commits an offset for "ledger" commits its own number as the offset.
+// The ids of the consumer groups. The members of "processors" consume the input topic. The group "ledger" has no members.
+// Each transaction that commits an offset for "ledger" commits its own number as the offset. The group "monitors" has positions
+// in the output topic.
 const (
 	processors wire.GroupID = "processors"
 	ledger     wire.GroupID = "ledger"
+	monitors   wire.GroupID = "monitors"
 )
 
 func (w *World) ledgerCommit(number int) *wire.CommitOffsets {
@@ -140,7 +145,7 @@ func (t *transaction) decided(commit bool, what string, b *batch) {
 	}
 	switch {
 	case t.fate == unknown:
-		t.fate, t.evidence = found, why
+		t.fate, t.evidence, t.decidedAt = found, why, t.w.Now()
 		if commit && !t.asked {
 			t.w.Violate("transaction %d of %s is committed, but the client has not requested the commit: %s", t.number, t.by.name, why)
 		}

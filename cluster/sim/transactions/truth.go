@@ -226,7 +226,9 @@ func (t *truth) onOffsets(b *batch) {
 		case b.Transactional:
 			o.pending = append(o.pending, pendingOffset{offsetIn(r.Value), b.Producer})
 			if o.group == ledger { // for this group, the offset is the number of the transaction
-				t.transactions[offsetIn(r.Value)-1].offsetsLogged = true
+				if of := t.transactions[offsetIn(r.Value)-1]; !of.offsetsLogged {
+					of.offsetsLogged, of.offsetsAt = true, b.base
+				}
 			}
 		default:
 			o.effective, o.pending = offsetIn(r.Value), nil
@@ -270,11 +272,14 @@ func (t *truth) checkOffsets(s *groupShard) {
 	}
 }
 
-// fetch returns the offset of a partition of the input topic.
+// fetch returns the offset of a partition of the topic that the group consumes.
 func (g *groupState) fetch(partition int32, stable bool) wire.FetchedOffset {
-	b := g.shard.leader.broker
+	b, topic := g.shard.leader.broker, inputTopic
+	if g.id == monitors {
+		topic = outputTopic
+	}
 	e := g.rules.Handle(&wire.FetchOffsets{
-		Group: g.id, MemberEpoch: wire.UnknownMemberEpoch, Stable: stable, Topics: []wire.NamedPartitions{{Topic: inputTopic, Partitions: []int32{partition}}},
+		Group: g.id, MemberEpoch: wire.UnknownMemberEpoch, Stable: stable, Topics: []wire.NamedPartitions{{Topic: topic, Partitions: []int32{partition}}},
 	}, math.MaxInt64, b.image, b.clock())
 	return e.Answers[0].Reply.(*wire.FetchedOffsets).Offsets[0]
 }

@@ -24,7 +24,9 @@ type World struct {
 	partitions []*partition // of all topics that have a log, also of deleted topics
 	programs   []*program
 	readers    []*reader
-	closing    bool // clients begin no further transactions
+	cutter     *cutter // of the present controller; nil unless Profile.Cuts is true
+	calmCuts   int     // valid cuts since the faults ended
+	closing    bool    // clients begin no further transactions
 
 	truth        truth
 	lastProducer wire.ProducerID // last producer id that the controller has allocated
@@ -41,7 +43,7 @@ type Result = play.Result[Profile, Stats]
 func Run(seed uint64, focus, mutant Mutant, trace io.Writer) Result {
 	w := &World{Stage: play.New(seed, 0x74_786e, trace, traceColumn), mutant: mutant, lastProducer: firstProducer}
 	w.truth.w = w
-	w.profile = drawProfile(w.Random, focus)
+	w.profile = drawProfile(w.Random, seed, focus)
 	w.configure()
 	w.Note("world", "profile %+v", w.profile)
 	w.Guard(w.createCluster)
@@ -83,6 +85,11 @@ func (w *World) createCluster() {
 	for n := range w.profile.Writers + w.profile.Processors {
 		p := w.newProgram(n)
 		w.At(w.Between(0, time.Second), nil, p.start)
+	}
+	if w.profile.Cuts {
+		w.startCutter()
+		m := &monitor{w: w, positions: make(map[*partition]wire.Offset)}
+		m.poll()
 	}
 	w.Faults(w.profile.FaultEvery, w.fault)
 }

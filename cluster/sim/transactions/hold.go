@@ -1,0 +1,92 @@
+package transactions
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/troupe-mq/troupe/cluster/txn"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// hold holds or releases coordinators on this broker, as package actors/transaction does. It calls done with the first error.
+func (b *broker) hold(q *wire.HoldTransactions, done func(error)) {
+	if err := b.cuts.Admit(q); err != nil && b.w.mutant != RepeatedHoldAdmitted {
+		b.w.stats.RepeatedHolds++
+		done(err)
+		return
+	}
+	var first error
+	missing := len(q.Shards)
+	settle := func(err error) {
+		first = cmp.Or(first, err)
+		if missing--; missing == 0 {
+			done(first)
+		}
+	}
+	for _, number := range q.Shards {
+		l := b.leaderForCut(func(l *leader) bool { return l.Topic == wire.TransactionsTopic && l.Partition == number })
+		if c, ok := l.shardOf().(*coordinator); ok && !c.loading {
+			c.hold(q, settle)
+		} else {
+			settle(wire.NotCoordinator)
+		}
+	}
+}
+
+func (c *coordinator) hold(q *wire.HoldTransactions, done func(error)) {
+	w, l := c.w, c.leader
+	w.lastCall++
+	id, view, now := txn.Call(w.lastCall), l.broker.image, l.broker.clock()
+	c.holds[id] = func(err error) {
+		w.Note(l.name(), "%s answers %+v: %v", l.broker.name(), *q, err)
+		switch {
+		case wire.Code(err) == wire.ConcurrentTransactions:
+			w.stats.RivalHolds++
+		case err == nil && !q.Release:
+			l.heldCut, l.heldBy = q.Cut, c
+		case err == nil && !l.isPresent():
+			w.stats.ReplacedHolds++
+		case err != nil && q.Release && l.heldCut == q.Cut:
+			if l.heldBy == c && w.mutant == ExpiredHoldConfirmed || l.heldBy != c && w.mutant == HoldSurvivesCoordinator {
+				err = nil
+			}
+		}
+		done(err)
+	}
+	switch {
+	case q.Release:
+		c.perform(c.rules.Release(q.Cut, id, view, now))
+	case w.mutant == HoldTooLong:
+		c.perform(c.rules.Hold(q.Cut, id, view, now.Add(wire.LongestHold/2)))
+	default:
+		c.perform(c.rules.Hold(q.Cut, id, view, now))
+	}
+}
+
+// answerHolds answers holds and releases.
+func (c *coordinator) answerHolds(answers []txn.HoldAnswer) {
+	for _, a := range answers {
+		answer := c.holds[a.Call]
+		if answer == nil {
+			c.w.Violate("%s: call %d of a cut is answered twice: %v", c.leader.name(), a.Call, a.Err)
+			return
+		}
+		delete(c.holds, a.Call)
+		answer(a.Err)
+	}
+}
+
+// checkDelay checks that no hold delays the end of a transaction for longer than wire.LongestHold. It is called when the rules
+// have not answered the request at once. An open transaction can also wait for a producer id, or for a paused broker.
+func (c *coordinator) checkDelay(q *wire.EndTransaction, id txn.Call) {
+	w, process, arrived := c.w, c.leader.process, c.w.Now()
+	if c.describe(q.ID).State == wire.TransactionOngoing && c.allocatedAt < arrived {
+		w.stats.HeldEnds++
+	}
+	const timerSlack = 5 * time.Millisecond
+	w.At(wire.LongestHold+timerSlack, process, func() {
+		if c.calls[id] != nil && max(c.allocatedAt, process.PausedUntil) < arrived && c.describe(q.ID).State == wire.TransactionOngoing {
+			w.Violate("%s: %+v has waited for more than %s", c.leader.name(), q, wire.LongestHold)
+		}
+	})
+}
