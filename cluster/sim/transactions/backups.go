@@ -203,7 +203,7 @@ func (a *attempt) readEnds(to *broker, partitions []wire.TopicPartition, done fu
 // leaderForCut returns the leader that answers a request of a cut, or nil. A replaced leader answers too, as if its lease never
 // ended. It stops only once its broker has followed a later leader.
 func (b *broker) leaderForCut(matches func(*leader) bool) *leader {
-	if i := slices.IndexFunc(b.leading, matches); i >= 0 && b.leading[i].epoch >= b.leading[i].followed[b.id] {
+	if i := slices.IndexFunc(b.leading, matches); i >= 0 && !b.leading[i].hasFollowed() {
 		return b.leading[i]
 	}
 	return nil

@@ -148,7 +148,7 @@ func (g *groupState) replayCommitted(b *batch) {
 // first makes sure that the transaction includes the partition of the offsets topic.
 func (b *broker) handleGroup(q wire.GroupRequest, answer func(wire.GroupReply, error)) {
 	l, err := b.find(wire.TopicNamePartition{Topic: wire.OffsetsTopic})
-	if err != nil {
+	if err != nil || l.hasFollowed() {
 		answer(nil, wire.NotCoordinator)
 		return
 	}

@@ -66,6 +66,10 @@ const guardedBytes = 100
 // isPresent returns true until another leader is elected, or this leader resigns.
 func (l *leader) isPresent() bool { return l.leader == l && !l.over }
 
+// hasFollowed returns whether the broker has followed a later leader. A real broker has stopped leading by then, even if the
+// simulated broker still lacks the metadata image.
+func (l *leader) hasFollowed() bool { return l.epoch < l.followed[l.broker.id] }
+
 func (l *leader) begin() {
 	w := l.w
 	l.begun = true
