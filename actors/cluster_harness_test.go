@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,7 +32,9 @@ type cluster struct {
 	joins map[wire.BrokerID]bool // brokers with a blank metadata log, which copy the log of other brokers at the next start
 	tune  func(*Config)          // changes the configuration of each broker that starts; or nil
 
-	secondDir string // a log directory besides /data for each broker that starts; or ""
+	id        string        // id of the cluster; "" for the usual one
+	store     objects.Store // store of backups at any URL; or nil
+	secondDir string        // a log directory besides /data for each broker that starts; or ""
 
 	mu      sync.Mutex
 	members map[wire.BrokerID]*testBroker // running brokers
@@ -55,7 +59,14 @@ func startCluster(t *testing.T, n int) *cluster { return startTuned(t, n, nil) }
 // startTuned is like startCluster, but tune changes the configuration of each broker before its start.
 func startTuned(t *testing.T, n int, tune func(*Config)) *cluster {
 	t.Helper()
-	cl := &cluster{t: t, tune: tune, net: newMemoryNetwork(), disks: make(map[wire.BrokerID]*crashfs.FS), boots: make(map[wire.BrokerID]int), members: make(map[wire.BrokerID]*testBroker)}
+	return (&cluster{t: t, tune: tune}).found(n)
+}
+
+// found starts the first n brokers.
+func (cl *cluster) found(n int) *cluster {
+	t := cl.t
+	t.Helper()
+	cl.net, cl.disks, cl.boots, cl.members = newMemoryNetwork(), map[wire.BrokerID]*crashfs.FS{}, map[wire.BrokerID]int{}, map[wire.BrokerID]*testBroker{}
 	for i := range n {
 		id := wire.BrokerID(i + 1)
 		cl.disks[id] = blankDisk(t)
@@ -116,12 +127,12 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 		cfg.Join = true
 	case !identity.Blank():
 	case id == 1:
-		cfg.ClusterID = "cluster"
+		cfg.ClusterID = cmp.Or(cl.id, "cluster")
 	default:
 		cfg.Join = true
 	}
 	if identity.Blank() {
-		identity.ClusterID, identity.BrokerID, identity.RaftID = "cluster", id, 100*(1+cl.wiped)+uint64(id)
+		identity.ClusterID, identity.BrokerID, identity.RaftID = cmp.Or(cl.id, "cluster"), id, 100*(1+cl.wiped)+uint64(id)
 	}
 	if err := dir.SaveIdentity(identity); err != nil {
 		return nil, err
@@ -137,7 +148,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	}
 	c.Broker, err = Start(ctx, cfg, Dependencies{
 		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
-		Connections: twoConnections,
+		Connections: twoConnections, OpenStore: func(string, objects.Access) (objects.Store, error) { return cl.store, nil },
 	})
 	if err != nil {
 		cl.net.leave(id)

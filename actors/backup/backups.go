@@ -94,7 +94,7 @@ func (b *Backups) ImageChanged(before, image *metadata.Local, delta *metadata.De
 		b.filler.forget(restore.Number)
 	}
 	was, is := before.Backups(), image.Backups()
-	backupChanged := was.Order.Number != is.Order.Number || was.Running != is.Running || before.MayBackUp() != image.MayBackUp()
+	backupChanged := was.Order.Number != is.Order.Number || was.Running != is.Running || isScheduled(before) != isScheduled(image)
 	if backupChanged || before.Restore().Number != image.Restore().Number || before.Controller() != image.Controller() || len(delta.Configs) > 0 {
 		b.Sys.Send(b.director, &reconsider{})
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -32,7 +31,8 @@ type director struct {
 
 // lane runs one job at a time.
 type lane struct {
-	cancel context.CancelFunc // nil if no job runs
+	cancel  context.CancelFunc // nil if no job runs
+	endedAt time.Time          // end of the last job
 }
 
 // reconsider makes the director compare its jobs with the image.
@@ -64,7 +64,7 @@ func (d *director) Receive(ctx actor.Context) {
 		d.alarm.Rang()
 		d.plan()
 	case *jobEnded:
-		msg.lane.cancel = nil
+		msg.lane.cancel, msg.lane.endedAt = nil, d.Sys.Now()
 		d.plan()
 	}
 }
@@ -92,8 +92,11 @@ func (d *director) plan() {
 
 func (d *director) planBackup(image *metadata.Local, now time.Time) {
 	state, due := image.Backups(), time.Time{}
-	if interval, _ := image.BackupSchedule(); image.MayBackUp() {
+	if interval, _ := image.BackupSchedule(); isScheduled(image) {
 		due = backup.Due(interval, state.Last.Time, state.Failed.Time, now)
+	}
+	if rested := d.backing.endedAt.Add(retryPause); !due.IsZero() && due.Before(rested) {
+		due = rested // an operator's backup gets its turn, also if backups take longer than the interval
 	}
 	switch {
 	case state.Running:
@@ -109,6 +112,12 @@ func (d *director) planBackup(image *metadata.Local, now time.Time) {
 		d.alarm.Set(due)
 		d.alarm.Set(d.tidiedAt.Add(tidyInterval))
 	}
+}
+
+// isScheduled reports whether the schedule may begin a backup. A new cluster without topics makes none: it may have been started with
+// the settings of a lost cluster, and its backup would be the newest one there.
+func isScheduled(image *metadata.Local) bool {
+	return image.MayBackUp() && (image.TopicCount() > 0 || image.Backups().Last.ID != "")
 }
 
 func (d *director) start(l *lane, job func(context.Context)) {
@@ -128,10 +137,7 @@ func (l *lane) stop() {
 }
 
 func (b *Backups) beginScheduled(ctx context.Context) {
-	begun, err := controller.AskFor[metadata.Begun](ctx, b.Controller, metadata.BeginBackup{Token: rand.Uint64()})
-	if err != nil || begun.Err != nil {
-		b.Sys.Pause(ctx, retryPause)
-	}
+	_, _ = b.begin(ctx, metadata.BeginBackup{Token: rand.Uint64()}) // after a failure, the backup is still due
 }
 
 // runBackup makes a backup, and writes its outcome to the metadata.

@@ -26,11 +26,12 @@ func (b *Backups) runRestore(ctx context.Context, r *metadata.Restore) {
 			break
 		}
 		// Without any topic, an operator could not give up a restore that keeps waiting.
-		if problem := troubleOf(b, err); isFatal(err) || problem.lasting && !hasTopics(b.Sys.Image.Load()) {
+		problem, now := troubleOf(b, err), b.Sys.Image.Load().Restore()
+		if isFatal(err) || problem.lasting && now.Topics() == 0 {
 			end.Failure = problem.text
 			break
 		}
-		b.restoreProblem.Store(troubleOf(b, err))
+		b.restoreProblem.Store(problem)
 		if !b.Sys.Pause(ctx, retryPause) {
 			return
 		}
@@ -38,10 +39,12 @@ func (b *Backups) runRestore(ctx context.Context, r *metadata.Restore) {
 	b.restoreProblem.Store(nil)
 	for ended := false; !ended; {
 		image := b.Sys.Image.Load()
-		if r.Topic != "" && end.Failure == "" && !hasTopics(image) {
-			end.Failure = fmt.Sprintf("topic %s was deleted during the restore", r.As)
+		if deleted, filled := outcome(image); filled {
+			if deleted > 0 && end.Failure == "" {
+				end.Failure = fmt.Sprintf("topics were deleted during the restore (%d)", deleted)
+			}
+			ended = b.Controller.AskForError(ctx, end) == nil
 		}
-		ended = isFilled(image) && b.Controller.AskForError(ctx, end) == nil
 		if !ended && !b.Sys.Pause(ctx, fillCheckInterval) {
 			return
 		}
@@ -53,20 +56,17 @@ func (b *Backups) runRestore(ctx context.Context, r *metadata.Restore) {
 	}
 }
 
-func hasTopics(image *metadata.Local) bool {
-	for range image.Restoring() {
-		return true
-	}
-	return false
-}
-
-func isFilled(image *metadata.Local) bool {
+// outcome returns whether all partitions of the running restore have had a leader. If so, it also counts its deleted topics.
+func outcome(image *metadata.Local) (deleted int, filled bool) {
+	restore := image.Restore()
+	deleted = restore.Topics()
 	for _, unfilled := range image.Restoring() {
 		if unfilled > 0 {
-			return false
+			return 0, false
 		}
+		deleted--
 	}
-	return true
+	return deleted, true
 }
 
 // createRestored brings the metadata of the backup into the cluster.

@@ -52,6 +52,7 @@ func (f *codec) backup(b *wire.Backup) {
 		f.moment(&b.Time)
 		f.count(&b.Topics, &b.Partitions, &b.ExcludedTopics, &b.Users, &b.UsersLeftOut)
 		number(f, &b.Bytes, &b.CopiedBytes)
+		text(f, &b.Problem)
 	})
 }
 
@@ -69,7 +70,9 @@ func (b *Backups) fields(f *codec) {
 func (c *BeginRestore) fields(f *codec) {
 	number(f, &c.Token)
 	text(f, &c.URL, &c.Cluster, &c.Backup, &c.Topic, &c.As)
-	f.topicID(&c.Source)
+	if c.Topic != "" {
+		f.topicID(&c.Source)
+	}
 	f.settings(&c.Configs)
 	f.bool(&c.Users)
 }

@@ -81,6 +81,14 @@ func everyRecord() []Record {
 		&PinsChanged{Pinned: []TopicNumber{5}, Released: []TopicNumber{9, 70_000}, ClientMovedAt: 1_790_000_000_123},
 		&BrokerMarked{Broker: 1, Epoch: 4, Gone: true, Directories: []DirectoryMarks{{Gone: true}, {Cordoned: true}, {Full: true}}},
 		&DrainThrottled{Broker: 1, Epoch: 4, Rate: 1 << 33},
+		&BackupsChanged{Backups{
+			Order: BackupOrder{BeginBackup{wire.CreateBackup{Exclude: []string{"t*"}, Full: true}, 7}, 3, someBackup().Time}, Running: true,
+			Last: someBackup(), LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},
+		}},
+		&RestoreChanged{NextProducerID: 1 << 40, Restore: Restore{
+			BeginRestore: someRestore(), Number: 2, Began: someBackup().Time, Ended: someBackup().Time, Failure: "missing",
+			Created: true, first: 3, end: 4, recoveryEpoch: 5,
+		}},
 	}
 }
 

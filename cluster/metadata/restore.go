@@ -40,6 +40,9 @@ func (r *Restore) Runs() bool { return r.Number != 0 && r.Ended.IsZero() }
 
 func (r *Restore) has(t *topic) bool { return r.Runs() && r.first <= t.number && t.number < r.end }
 
+// Topics returns how many topics the restore has created.
+func (r *Restore) Topics() int { return int(r.end - r.first) }
+
 // checkName refuses a new topic whose name the restore may need.
 func (r *Restore) checkName(name string) error {
 	if r.Runs() && !r.Created && name != wire.TransactionsTopic && (r.Topic == "" || name == r.As) {
