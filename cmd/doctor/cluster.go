@@ -19,7 +19,9 @@ type Cluster struct {
 	From    int // metadata version of the cluster
 	To      int // metadata version that all brokers support
 
-	Balance *wire.Balance // nil if it is unknown
+	Balance *wire.Balance      // nil if it is unknown
+	Backups *wire.BackupStatus // nil if it is unknown
+	Now     time.Time
 }
 
 // Broker has the facts about a broker, as a client sees it.
@@ -79,6 +81,9 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 	}
 	if c.Balance != nil {
 		findings = append(findings, checkBalance(c.Balance)...)
+	}
+	if c.Backups != nil {
+		findings = append(findings, checkBackups(c.Backups, len(c.Topics), c.Now)...)
 	}
 	if c.To > c.From {
 		findings = append(findings, Finding{

@@ -4,6 +4,7 @@
 //	machines.go               the machines of running brokers, and differences between their clocks
 //	cluster.go                a cluster: addresses of the brokers, partitions, replicas, versions
 //	balance.go                empty and overloaded brokers, and what keeps the cluster from balancing itself
+//	backups.go                missing, failed and old backups, and a restore that has not ended
 //	settings.go               settings that a broker objects to
 //	upgrade.go                a rolling upgrade, before the first broker restarts
 //

@@ -84,6 +84,23 @@ groups:
           summary: A transaction has been open for {{ $value | humanizeDuration }}.
           description: Consumers with isolation.level=read_committed wait for its end. "troupe transaction list" shows the transaction and how to end it.
 
+      # Before the first backup, its time is 0. So the rule also fires for a schedule that has never succeeded.
+      - alert: TroupeBackupTooOld
+        expr: time() - max(troupe_backup_last_success_timestamp_seconds) > 2 * (max(troupe_backup_interval_seconds) > 0)
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: No scheduled backup has succeeded for two intervals.
+          description: '"troupe backup status" shows the age of the last good backup, and why later ones have failed.'
+
+      - alert: TroupeBackupFailed
+        expr: max(troupe_backup_failed) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The last backup has failed.
+          description: '"troupe backup status" shows the cause. Mend it, and run "troupe backup create".'
+
       - alert: TroupeCertificateExpires
         expr: troupe_certificate_expiry_timestamp_seconds - time() < 604800
         labels: {severity: warning}

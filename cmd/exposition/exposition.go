@@ -41,6 +41,7 @@ type Config struct {
 	Registry prometheus.Gatherer
 	// Figures returns nil before the broker serves clients.
 	Figures func(context.Context) *wire.Figures
+	Backups func() wire.BackupStatus // is called only if Figures are those of the controller
 	Version string
 	Memory  int64 // limit of the memory of the process, in bytes
 	Now     func() time.Time
@@ -72,6 +73,7 @@ type data struct {
 	*wire.Figures
 
 	own     families
+	backups wire.BackupStatus // only at the controller
 	version string
 	memory  int64
 	uptime  time.Duration
@@ -120,6 +122,9 @@ func (s *scraper) collect(ctx context.Context) (*data, error) {
 	d.idle = s.cpu.idle(d.own.sum("process_cpu_seconds_total"), s.Now())
 	if d.Figures == nil {
 		d.Figures = &wire.Figures{Broker: wire.NoBroker}
+	}
+	if d.Controller {
+		d.backups = s.Backups()
 	}
 	for i := range d.Partitions {
 		d.ofLeader = append(d.ofLeader, labels("topic", d.Partitions[i].Topic, "partition", number(d.Partitions[i].Partition)))

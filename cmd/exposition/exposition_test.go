@@ -44,12 +44,19 @@ func sample() *wire.Figures {
 	}
 }
 
+func sampleBackups() wire.BackupStatus {
+	return wire.BackupStatus{
+		Interval: time.Hour, Last: wire.Backup{ID: "b", Time: time.Unix(1_800_000_001, 0), Bytes: 77},
+		Failed: wire.FailedBackup{Number: 2}, Restore: wire.Restore{Number: 1},
+	}
+}
+
 // scrape returns the metrics of all pages by their names.
 func scrape(t *testing.T, figures *wire.Figures) map[string]*dto.MetricFamily {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	pages := Pages(Config{Registry: registry, Figures: func(context.Context) *wire.Figures { return figures }, Version: "v1", Now: time.Now})
+	pages := Pages(Config{Registry: registry, Figures: func(context.Context) *wire.Figures { return figures }, Backups: sampleBackups, Version: "v1", Now: time.Now})
 	all := make(map[string]*dto.MetricFamily)
 	for path, page := range pages {
 		answer := httptest.NewRecorder()
@@ -82,6 +89,8 @@ func TestMetricsHaveNamesOfTroupeKafkaAndRedpanda(t *testing.T) {
 		"troupe_group_lag_records": 10, "troupe_group_lag_seconds": 90, "troupe_disk_online": 1, "troupe_groups_without_lag": 1,
 		"troupe_share_group_lag_records": 9, "troupe_share_group_in_flight_records": 2, "troupe_share_group_waiting_records": 7,
 		"troupe_share_group_delivered_again_records": 1, "troupe_share_group_dead_records": 3, "troupe_share_group_oldest_seconds": 60,
+		"troupe_backup_last_success_timestamp_seconds": 1_800_000_001, "troupe_backup_size_bytes": 77, "troupe_backup_interval_seconds": 3600,
+		"troupe_backup_failed": 1, "troupe_backup_running": 0, "troupe_restore_running": 1,
 		"kafka_brokers": 1, "kafka_topic_partitions": 2, "kafka_topic_partition_leader": 0, "kafka_topic_partition_oldest_offset": 10,
 		"kafka_consumergroup_current_offset": 25, "kafka_consumergroup_lag": 10, "kafka_consumergroup_lag_sum": 10, "kafka_consumergroup_members": 2,
 		"kafka_server_replicamanager_underreplicatedpartitions": 1, "kafka_cluster_partition_underminisr": 2, "kafka_log_log_size": 500,
@@ -93,6 +102,14 @@ func TestMetricsHaveNamesOfTroupeKafkaAndRedpanda(t *testing.T) {
 		if got := all.sum(name); all[name] == nil || got != want {
 			t.Errorf("sum of %s = %v (exists: %t), want %v", name, got, all[name] != nil, want)
 		}
+	}
+}
+
+func TestTimeOfLastBackupIsZeroBeforeFirstBackup(t *testing.T) {
+	var p page
+	p.backups(&wire.BackupStatus{Interval: time.Hour})
+	if want := "\ntroupe_backup_last_success_timestamp_seconds 0\n"; !strings.Contains(string(p.text), want) {
+		t.Errorf("metrics without a backup =\n%s\nwant %q", p.text, want)
 	}
 }
 
@@ -116,7 +133,7 @@ func TestStartingBrokerShowsOnlyProcessMetrics(t *testing.T) {
 
 func TestMetricsAreUncompressedWithoutAcceptEncoding(t *testing.T) {
 	answer := httptest.NewRecorder()
-	pages := Pages(Config{Registry: prometheus.NewRegistry(), Figures: func(context.Context) *wire.Figures { return sample() }, Now: time.Now})
+	pages := Pages(Config{Registry: prometheus.NewRegistry(), Figures: func(context.Context) *wire.Figures { return sample() }, Backups: sampleBackups, Now: time.Now})
 	pages["/metrics"].ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if text, _ := io.ReadAll(answer.Body); !strings.Contains(string(text), "\nkafka_brokers 1\n") {
 		t.Errorf("page for a client without compression = %.200q, want a text with kafka_brokers", text)

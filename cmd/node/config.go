@@ -123,6 +123,8 @@ type Config struct {
 	firstTopics []wire.NewTopic // created at each start if they are missing
 	scramUsers  []account       // created together with the cluster
 	inImage     bool            // see markImage
+
+	backupSecrets map[string]wire.Secret // by key; Static has "hidden" instead
 }
 
 // TLSFiles are PEM files with which brokers authenticate to each other. All are "" without TLS.

@@ -39,6 +39,9 @@ func newConfig(settings map[string]Setting, r reader) (Config, error) {
 	if config.AdminSecurity.TLS, err = r.adminTLS(settings); err != nil {
 		problems = append(problems, err)
 	}
+	if err = config.readBackups(settings); err != nil {
+		problems = append(problems, err)
+	}
 	if len(problems) > 0 {
 		return Config{}, errors.Join(problems...)
 	}

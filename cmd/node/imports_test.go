@@ -106,12 +106,12 @@ var mayImport = map[string][]string{
 	"cmd/doctor":     {"wire", "cluster/explain", "storage"},
 	"cmd/logs":       {},
 	"cmd/node": {
-		"cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
+		"actors/backup", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
 		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "actors", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "storage", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "storage", "storage/archive", "storage/objects", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

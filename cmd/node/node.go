@@ -35,7 +35,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -264,7 +263,7 @@ func (n *Node) startActors(ctx context.Context) error {
 		cfg.Offline = append(cfg.Offline, d.Path)
 	}
 	cfg.Warnings, cfg.Host, cfg.Chaos, cfg.Version = n.warnings, n.host, n.cfg.ChaosTokenFile != "", n.opts.Version
-	cfg.Static = maps.Clone(n.cfg.Static)
+	cfg.Static = n.cfg.staticWithSecrets()
 	cfg.Static[keyNodeID] = strconv.Itoa(int(cfg.ID)) // shown to Kafka's tools
 	cfg.AutoCreateTopics = n.cfg.staticBool("auto.create.topics.enable", true)
 	cfg.ReadFromRack = n.cfg.readsFromRack()

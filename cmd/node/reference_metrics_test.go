@@ -37,7 +37,7 @@ func TestMetricsPageMatchesCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = n.Stop(t.Context()) }()
-	pages := exposition.Pages(exposition.Config{Registry: n.registry, Figures: figuresOfEveryKind, Now: time.Now})
+	pages := exposition.Pages(exposition.Config{Registry: n.registry, Figures: figuresOfEveryKind, Backups: source{n}.Backups, Now: time.Now})
 	metrics := make(map[string]map[string]*dto.MetricFamily) // by path and name
 	for path, page := range pages {
 		metrics[path] = scrapeFamilies(t, page)

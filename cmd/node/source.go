@@ -151,6 +151,13 @@ func (s source) Balance(ctx context.Context) (wire.Balance, error) {
 	return s.n.broker.Balance(ctx, wire.BalanceRequest{})
 }
 
+func (s source) Backups() wire.BackupStatus {
+	if !s.n.serving.Load() {
+		return wire.BackupStatus{}
+	}
+	return s.n.broker.KnownBackups()
+}
+
 func (s source) ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList {
 	if !s.n.serving.Load() {
 		return new(wire.ActorList)

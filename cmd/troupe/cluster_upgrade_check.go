@@ -99,7 +99,7 @@ variables KAFKA_* and TROUPE_* of this shell count as part of that file; for var
 			return err
 		}
 		found := doctor.CheckUpgrade(&u)
-		if err := reportFindings(cmd, asJSON, []string{partCluster}, found); err != nil || asJSON {
+		if err := reportFindings(cmd, asJSON, []string{partCluster}, found, nil); err != nil || asJSON {
 			return err
 		}
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), `next: restart each broker with the new version, and run "troupe cluster health --wait" after each of them`)

@@ -28,6 +28,9 @@ type doctorJSON struct {
 	NeedsMending bool                `json:"needs_mending"` // the exit code is 1
 	Checked      []string            `json:"checked"`       // partMachine, partMachines, partCluster
 	Findings     []doctorFindingJSON `json:"findings"`
+	LastBackup   *backupJSON         `json:"last_backup,omitempty"`
+
+	now time.Time // for the age of LastBackup
 }
 
 type doctorFindingJSON struct {
@@ -58,6 +61,7 @@ func newDoctor(std streams) *cobra.Command {
 checks the machines of the running brokers: open files, memory, the clock, and the disks with their file systems. The
 brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
 brokers have set aside, with their sizes, the settings that a broker objects to, and empty or overloaded brokers.
+It shows the age of the last good backup, and finds a schedule of backups that fails.
 
 Each problem comes with a command, or with a line for a configuration. The exit code is 1 if something needs mending.
 Advice does not change the exit code.
@@ -88,7 +92,7 @@ it writes and removes a small file in each data directory.`,
 		}
 		var cluster *doctor.Cluster
 		if only != partMachine {
-			cluster, err = examineCluster(cmd.Context(), bootstrap, !local)
+			cluster, err = examineCluster(cmd.Context(), bootstrap, !local, std.now())
 			switch {
 			case err == nil:
 			case only == "" && !cmd.Flags().Changed("bootstrap") && os.Getenv("TROUPE_BOOTSTRAP") == "":
@@ -106,7 +110,7 @@ it writes and removes a small file in each data directory.`,
 			}
 		}
 		checked, found := diagnose(machine, cluster, only != partCluster)
-		return reportFindings(cmd, asJSON, checked, append(settings, found...))
+		return reportFindings(cmd, asJSON, checked, append(settings, found...), cluster)
 	}
 	return cmd
 }
@@ -126,9 +130,12 @@ func diagnose(machine *doctor.Machine, cluster *doctor.Cluster, remote bool) (ch
 	return checked, found
 }
 
-// reportFindings writes the findings. It returns errQuiet if something needs mending.
-func reportFindings(cmd *cobra.Command, asJSON bool, checked []string, found []doctor.Finding) (err error) {
+// reportFindings writes the findings. It returns errQuiet if something needs mending. The cluster may be nil.
+func reportFindings(cmd *cobra.Command, asJSON bool, checked []string, found []doctor.Finding, cluster *doctor.Cluster) (err error) {
 	result := doctorJSON{NeedsMending: doctor.NeedsMending(found), Checked: checked, Findings: []doctorFindingJSON{}}
+	if cluster != nil && cluster.Backups != nil {
+		result.LastBackup, result.now = newBackupStatusJSON(cluster.Backups).Last, cluster.Now
+	}
 	for _, f := range found {
 		result.Findings = append(result.Findings, doctorFindingJSON(f))
 	}
@@ -164,6 +171,9 @@ func printFindings(w io.Writer, result *doctorJSON) error {
 			fmt.Fprintf(&out, "    %s\n", printable(f.Mend))
 		}
 	}
+	if b := result.LastBackup; b != nil {
+		fmt.Fprintf(&out, "last good backup: %s, %s old\n", printable(b.ID), sinceText(b.Time, result.now))
+	}
 	checked := strings.Join(result.Checked, " and ")
 	if problems == 0 {
 		fmt.Fprintf(&out, "checked the %s: nothing needs mending\n", checked)
@@ -192,12 +202,12 @@ func examineMachine(data []string, config string, now func() time.Time) (_ *doct
 }
 
 // examineCluster collects the facts about a cluster, and checks the addresses that its brokers advertise to clients.
-func examineCluster(ctx context.Context, bootstrap string, remote bool) (found *doctor.Cluster, err error) {
+func examineCluster(ctx context.Context, bootstrap string, remote bool, now time.Time) (found *doctor.Cluster, err error) {
 	err = withClient(ctx, bootstrap, func(ctx context.Context, c *client.Client) error {
 		if found, err = readCluster(ctx, c); err != nil {
 			return err
 		}
-		found.Remote = remote
+		found.Remote, found.Now = remote, now
 		readMachines(ctx, c, found)
 		var checks sync.WaitGroup
 		for i := range found.Brokers {
@@ -211,6 +221,9 @@ func examineCluster(ctx context.Context, bootstrap string, remote bool) (found *
 		found.From, found.To = upgrade.From, upgrade.To
 		if found.Balance, err = c.Balance(ctx); err != nil && !errors.Is(err, client.ErrUnsupportedVersion) {
 			note(ctx, "the shares of the brokers were not checked: %v", err)
+		}
+		if found.Backups, err = c.BackupStatus(ctx); err != nil && !errors.Is(err, client.ErrUnsupportedVersion) {
+			note(ctx, "the backups were not checked: %v", err)
 		}
 		return nil
 	})

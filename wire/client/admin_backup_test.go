@@ -1,8 +1,10 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -137,6 +139,47 @@ func TestOnlyOneBrokerVerifiesBackup(t *testing.T) {
 		}
 		if _, err := c.VerifyBackup(t.Context(), "", ""); err != nil || requests.Load() != 1 {
 			t.Errorf("VerifyBackup = %v after %d requests, want success after 1", err, requests.Load())
+		}
+	})
+}
+
+// oldConn changes the kinds for backups in requests to one that no broker knows.
+type oldConn struct{ net.Conn }
+
+func (c oldConn) Write(b []byte) (int, error) {
+	for kind := wire.KindBackupStatus; kind <= wire.KindRestoreBackup; kind++ {
+		b = bytes.ReplaceAll(b, []byte{0xcc, byte(kind)}, []byte{0xcc, 254}) // msgpack's uint8
+	}
+	return c.Conn.Write(b)
+}
+
+// pickyBroker refuses the arguments of each backup.
+type pickyBroker struct{ *nativetest.Broker }
+
+func (pickyBroker) CreateBackup(context.Context, wire.CreateBackup) (wire.BegunBackup, error) {
+	return wire.BegunBackup{}, wire.Errorf(wire.InvalidRequest, "wrong pattern")
+}
+
+func TestBrokerWithoutBackupsIsToldFromWrongArgument(t *testing.T) {
+	inNetwork(t, func(t *testing.T, n *network, b *nativetest.Broker) {
+		n.replace("b1:9092", pickyBroker{b})
+		c := n.client()
+		defer func() { _ = c.Close() }()
+		if _, err := c.BeginBackup(t.Context(), client.NewBackup{}); !errors.Is(err, wire.InvalidRequest) {
+			t.Errorf("BeginBackup with a wrong argument = %v, want INVALID_REQUEST", err)
+		}
+		old, err := client.NewWith(client.Config{Addrs: []string{"b1:9092"}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := n.dial(ctx, network, addr)
+			return oldConn{conn}, err
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = old.Close() }()
+		_, status := old.BackupStatus(t.Context())
+		_, begin := old.BeginBackup(t.Context(), client.NewBackup{})
+		if !errors.Is(status, client.ErrUnsupportedVersion) || !errors.Is(begin, client.ErrUnsupportedVersion) {
+			t.Errorf("at an old broker: BackupStatus = %v, BeginBackup = %v; want ErrUnsupportedVersion", status, begin)
 		}
 	})
 }

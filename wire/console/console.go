@@ -106,6 +106,8 @@ type Source interface {
 	BrokerFailure(ctx context.Context, id wire.BrokerID, sees func(topic string) bool) wire.BrokerOutlook
 	// Balance returns the shares of the brokers and the moves of the planner. The caller must not change the answer.
 	Balance(ctx context.Context) (wire.Balance, error)
+	// Backups describes the backups of the cluster, without the progress of running work.
+	Backups() wire.BackupStatus
 	// ListActors lists actors of all brokers. The list is empty before this broker serves clients.
 	ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList
 	// KillActor makes an actor of a broker panic, if that broker allows it.

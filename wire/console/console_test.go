@@ -36,6 +36,7 @@ type fakeBroker struct {
 
 	transactions fakeTransactions
 
+	backups    wire.BackupStatus
 	balanceErr error               // answer to Balance instead of unevenCluster
 	balanceSet func(*wire.Balance) // changes the answer to Balance; may be nil
 

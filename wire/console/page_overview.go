@@ -24,6 +24,7 @@ type overviewPage struct {
 	Troubled   troubledList
 	Events     []eventRow
 	Fullest    *diskRow // disk with the largest used share; nil if the used share of every disk is unknown
+	Backups    backupNote
 }
 
 // healthNote is the health of the cluster in one sentence, with the most important reason and what to do about it.
@@ -57,7 +58,8 @@ func (c *Console) overview(w http.ResponseWriter, r *http.Request) {
 		page.Waiting, page.MoreWait = c.waitingShares(r, report)
 		page.Brokers, page.Troubled = c.brokerRows(report), c.troubled(r, report)
 		page.Health.Alert = diskAlert(page.Brokers)
-		if page.Health.Class == "good" && (len(page.Late)+len(page.Waiting) > 0 || page.Health.Alert != nil) {
+		page.Backups = noteBackups(c.source.Backups(), len(report.Topics), c.config.Now())
+		if page.Health.Class == "good" && (len(page.Late)+len(page.Waiting) > 0 || page.Health.Alert != nil || page.Backups.Problem != "") {
 			page.Health.Class = "warn"
 		}
 		page.Fullest, page.Events = fullestDisk(page.Brokers), c.eventRows(r, report, shownEvents)

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestSecretsOfBackupsComeFromEverySourceAndStayHidden(t *testing.T) {
+	const key, secret = "sixteen-or-more-characters", "secret-of-the-bucket"
+	place := "backup.url=S3://bucket/prefix/\nbackup.s3.access.key.id=id\n"
+	file := func(text string) string { return writeConfig(t, "server.properties", place+text) }
+	for name, sources := range map[string]Sources{
+		"file":        {File: file("backup.key=" + key + "\nbackup.s3.secret.access.key=" + secret)},
+		"flags":       {File: file(""), Flags: []Setting{{Key: "backup.key", Value: key}, {Key: "backup.s3.secret.access.key", Value: secret}}},
+		"environment": {File: file(""), Environ: []string{"TROUPE_BACKUP_KEY=" + key, "KAFKA_BACKUP_S3_SECRET_ACCESS_KEY=" + secret}},
+		"provider": {
+			File: file(threeProviders + "backup.key=${env:A}\nbackup.s3.secret.access.key=${env:B}"), Environ: []string{"A=" + key, "B=" + secret},
+		},
+	} {
+		config := load(t, sources)
+		url, access := config.BackupPlace()
+		if url != "s3://bucket/prefix" || access.SecretAccessKey.Reveal() != secret || config.staticWithSecrets()["backup.key"] != key {
+			t.Errorf("%s: URL = %q, secret = %q, key = %q; want the settings", name, url, access.SecretAccessKey.Reveal(), config.staticWithSecrets()["backup.key"])
+		}
+		if shown := fmt.Sprintf("%+v", config); strings.Contains(shown, key) || strings.Contains(shown, secret) {
+			t.Errorf("%s: configuration = %s, want no secret in it", name, shown)
+		}
+	}
+}
+
+func TestWrongPlaceOfBackupsStopsStartWithoutShowingSecret(t *testing.T) {
+	for settings, want := range map[string]string{
+		"backup.url=backups":                            "server.properties:1: backup.url: the URL has no scheme",
+		"backup.url=file://backups":                     "three slashes",
+		"backup.url=s3://id:hunter2@bucket":             "must not have a user or a password",
+		"backup.url=s3://bucket":                        "has no credentials",
+		"backup.s3.endpoint=https://id:hunter2@storage": "must not have a user or a password",
+		"backup.s3.credentials=role":                    "static",
+		"backup.key=hunter2":                            "at least 16 characters",
+	} {
+		_, err := LoadConfig(Sources{File: writeConfig(t, "server.properties", settings)})
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: error = %v, want %q and no secret", settings, err, want)
+		}
+	}
+}
