@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
@@ -152,8 +151,6 @@ failed, and the progress of a backup or a restore. It does not contact the store
 		return withClient(cmd.Context(), *bootstrap, func(ctx context.Context, c *client.Client) error {
 			status, err := c.BackupStatus(ctx)
 			switch {
-			case errors.Is(err, wire.UnsupportedVersion):
-				return explain(err, upgradeHint)
 			case err != nil:
 				return explain(err, "")
 			case asJSON:

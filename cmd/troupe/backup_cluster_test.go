@@ -107,6 +107,7 @@ func TestBackupOfThreeBrokersIsRestoredOnOne(t *testing.T) {
 
 	drill := embeddedBed(t, 1, map[string]string{"backup.key": testBackupKey})
 	drill.expect(exitFailed, "", "backup.url", "", "backup", "create")
+	drill.expect(exitFailed, "", "with --url", "", "backup", "restore")
 	drill.expect(exitDone, "restored the cluster from backup "+second.ID, "restoring backup", "", "backup", "restore", url)
 	drill.wantRecords("orders", numberedLines(0, 1010))
 	drill.wantRecords("logs-1", "")
@@ -121,7 +122,6 @@ func TestBackupOfThreeBrokersIsRestoredOnOne(t *testing.T) {
 }
 
 func TestMissingOrDamagedObjectFailsVerifyAndStopsRestore(t *testing.T) {
-	slow.Test(t)
 	dir := t.TempDir()
 	b := embeddedBed(t, 1, map[string]string{"backup.url": "file://" + dir})
 	b.must("a\nb\n", "produce", "orders")
@@ -155,6 +155,7 @@ func TestMissingOrDamagedObjectFailsVerifyAndStopsRestore(t *testing.T) {
 }
 
 func TestBrokerShowsAgeOfBackupAndNoSecret(t *testing.T) {
+	slow.Test(t)
 	const secret = "secret-of-the-bucket"
 	dir := t.TempDir()
 	broker := startBrokerWith(t, []string{"TROUPE_BACKUP_KEY=" + testBackupKey, "TROUPE_BACKUP_S3_SECRET_ACCESS_KEY=" + secret},

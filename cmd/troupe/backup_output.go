@@ -54,22 +54,27 @@ type failedBackupJSON struct {
 	Why  string    `json:"why"`
 }
 
-// restoreJSON is the output of backup restore --json. The figures are set only while the restore runs.
+// restoreJSON is the output of backup restore --json.
 type restoreJSON struct {
-	State          string    `json:"state"` // running, stopped, failed or done
-	URL            string    `json:"url"`
-	Backup         string    `json:"backup"`
-	Topic          string    `json:"topic,omitempty"`
-	As             string    `json:"as,omitempty"`
-	Began          time.Time `json:"began"`
-	Ended          time.Time `json:"ended,omitzero"`
-	Failure        string    `json:"failure,omitempty"`
-	Partitions     int       `json:"partitions"`
-	PartitionsLeft int       `json:"partitions_left"`
-	CopiedBytes    int64     `json:"copied_bytes"`
-	TotalBytes     int64     `json:"total_bytes"`
-	Problems       []string  `json:"problems"`
-	Notes          []string  `json:"notes,omitempty"`
+	State   string    `json:"state"` // running, stopped, failed or done
+	URL     string    `json:"url"`
+	Backup  string    `json:"backup"`
+	Topic   string    `json:"topic,omitempty"`
+	As      string    `json:"as,omitempty"`
+	Began   time.Time `json:"began"`
+	Ended   time.Time `json:"ended,omitzero"`
+	Failure string    `json:"failure,omitempty"`
+	Notes   []string  `json:"notes,omitempty"`
+
+	Progress *restoreProgressJSON `json:"progress,omitempty"` // until the restore has ended
+}
+
+type restoreProgressJSON struct {
+	Partitions     int      `json:"partitions"`
+	PartitionsLeft int      `json:"partitions_left"`
+	CopiedBytes    int64    `json:"copied_bytes"`
+	TotalBytes     int64    `json:"total_bytes"`
+	Problems       []string `json:"problems"`
 }
 
 func newBackupStatusJSON(s *client.BackupStatus) backupStatusJSON {
@@ -91,11 +96,14 @@ func newBackupStatusJSON(s *client.BackupStatus) backupStatusJSON {
 }
 
 func newRestoreJSON(r *client.Restore) *restoreJSON {
-	return &restoreJSON{
+	shown := &restoreJSON{
 		State: restoreState(r), URL: r.URL, Backup: r.Backup, Topic: r.Topic, As: r.As, Began: r.Began.UTC(), Ended: r.Ended.UTC(),
-		Failure: r.Failure, Partitions: r.Partitions, PartitionsLeft: r.PartitionsLeft, CopiedBytes: r.Copied, TotalBytes: r.Total,
-		Problems: append([]string{}, r.Problems...),
+		Failure: r.Failure,
 	}
+	if r.Runs() {
+		shown.Progress = &restoreProgressJSON{r.Partitions, r.PartitionsLeft, r.Copied, r.Total, append([]string{}, r.Problems...)}
+	}
+	return shown
 }
 
 func restoreState(r *client.Restore) string {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,6 +94,8 @@ func restoreBackup(ctx context.Context, std streams, c *client.Client, asked cli
 		return client.Restore{}, nil, errors.New("interrupted; \"troupe backup status\" shows whether the restore runs")
 	case errors.Is(err, wire.TopicAlreadyExists) && asked.Topic != "":
 		return client.Restore{}, nil, explain(err, "give the restored topic another name with --as")
+	case errors.Is(err, wire.InvalidConfig) && asked.URL == "" && strings.Contains(err.Error(), "backup.url"):
+		return client.Restore{}, nil, explain(err, "or name the place with --url")
 	case err != nil:
 		return client.Restore{}, nil, explain(err, "")
 	}

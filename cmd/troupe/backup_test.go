@@ -6,6 +6,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -97,6 +98,20 @@ func TestInterruptedBackupCreateSaysThatBackupGoesOn(t *testing.T) {
 	}
 }
 
+func TestProgressWithoutTerminalIsOneLineEveryTenSeconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var messages strings.Builder
+		shown := startTransfer(streams{err: &messages, now: time.Now}, "beginning", pollSilence)
+		time.Sleep(8 * time.Second)
+		shown.set(copiedText(1<<30, 2<<30))
+		time.Sleep(13 * time.Second)
+		shown.end()
+		if got, want := messages.String(), "copied 1.0 GiB of 2.0 GiB (50 %)\nwaiting: the cluster does not answer\n"; got != want {
+			t.Errorf("progress = %q, want %q", got, want)
+		}
+	})
+}
+
 func TestBackupVerifyNamesProblemsOfAllParts(t *testing.T) {
 	_, b := serveBackups(t, wire.BackupStatus{})
 	b.expect(exitFailed, "1.data is missing\n2.data is damaged\n", "backup b has 2 problems", "", "backup", "verify")
@@ -110,7 +125,7 @@ func TestStoppedRestoreFailsAndSaysHowToGoOn(t *testing.T) {
 	s, b := serveBackups(t, stopped)
 	b.expect(exitFailed, "", "troupe: a note\ntroupe: 1.data is missing\ntroupe: the restore has stopped, and 1 of 3 partitions have no leader\n", "",
 		"backup", "restore", "--topic=t", "--as=copy")
-	b.expect(exitFailed, `"state": "stopped"`, `"troupe topic delete copy"`, "", "backup", "restore", "--topic=t", "--as=copy", "--config=retention.ms=1d", "--json")
+	b.expect(exitFailed, `"partitions_left": 1`, `"troupe topic delete copy"`, "", "backup", "restore", "--topic=t", "--as=copy", "--config=retention.ms=1d", "--json")
 	s.mu.Lock()
 	if q := s.restored; q.As != "copy" || len(q.Configs) != 1 || *q.Configs[0].Value != "86400000" {
 		t.Errorf("request = %+v, want the new name, and retention.ms in milliseconds", q)

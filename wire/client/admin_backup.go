@@ -45,7 +45,7 @@ var (
 	// ErrBackupFailed is wrapped by the error of AwaitBackup if the cluster has given up the backup.
 	ErrBackupFailed = errors.New("the backup has failed")
 
-	errNoBackups = wire.Errorf(wire.UnsupportedVersion, "a broker has an older version of Troupe, which has no backups")
+	errNoBackups = wire.Errorf(wire.UnsupportedVersion, "a broker has an older version of Troupe, which has no backups: upgrade all brokers")
 )
 
 // BackupStatus describes the running backup, the last complete one, and the last restore. Like all methods for backups,

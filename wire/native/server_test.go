@@ -89,7 +89,10 @@ func TestInvalidRequestGetsErrorAndConnectionStaysOpen(t *testing.T) {
 	bubble(t, nil, func(_ *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
 		b.CreateTopic("t", 1)
 		p := connect().greet()
-		bare := []wire.Kind{wire.KindPing, wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate}
+		bare := []wire.Kind{
+			wire.KindPing, wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate,
+			wire.KindBackupStatus, wire.KindListBackups,
+		}
 		for _, kind := range native.RequestKinds() {
 			if slices.Contains(bare, kind) {
 				continue // KindAuthenticate needs a listener with SASL; the other kinds in the list accept an empty body
