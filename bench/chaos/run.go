@@ -39,6 +39,7 @@ type Config struct {
 	Aims        []string      // names of Aims to choose from: an Aim says which broker a fault hits, and when
 	Every       time.Duration // if set, a fault begins at each multiple of this duration, and the kinds in Faults are used in turn
 	Balance     bool          // whether further brokers join and are removed during the faults, so that the controller moves replicas
+	Backup      bool          // whether the cluster makes backups during the faults, which are restored and checked at the end
 	UpgradeFrom string        // program of an older version, with which the brokers start; "": they start with Binary
 	Running     Running       // a running cluster of Troupe; without addresses, the run starts its own brokers
 	External    External      // a running cluster of any Kafka-compatible brokers; without External.Command, the run starts its own brokers
@@ -83,6 +84,8 @@ func (c *Config) Validate() error {
 	switch {
 	case c.Balance && (lacksCopies(c) != "" || c.UpgradeFrom != ""):
 		return errors.New("--balance needs at least three brokers of this version, which the run starts itself")
+	case c.Backup && lacksBackups(c) != "":
+		return errors.New("--backup needs " + lacksBackups(c))
 	case c.Brokers < 1, c.Partitions < 1, c.Rate < 1, c.Size < 0, c.Orders < 0:
 		return fmt.Errorf("brokers %d, partitions %d and rate %d must be at least 1, and size %d and orders %d at least 0",
 			c.Brokers, c.Partitions, c.Rate, c.Size, c.Orders)
@@ -140,6 +143,14 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		}
 		defer r.balancing.close()
 	}
+	var backups *backups
+	if cfg.Backup {
+		if backups, err = r.startBackups(ctx); err != nil {
+			return nil, err
+		}
+		defer backups.close()
+		r.afterStop = backups.restore
+	}
 	if err := r.storm(ctx); err != nil {
 		return nil, err
 	}
@@ -147,6 +158,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		return nil, err
 	}
 	r.Loaded = r.Now() - started
+	if cfg.Backup {
+		backups.finish(ctx)
+	}
 	if cfg.Balance {
 		r.balancing.finish(ctx)
 	}
@@ -226,6 +240,11 @@ func (r *run) stage(ctx context.Context) (StageConfig, error) {
 	}
 	stage.Cluster.Flags = []string{"--chaos-token-file", file}
 	stage.Cluster.First = cfg.UpgradeFrom
+	if cfg.Backup {
+		flags, err := backupFlags(cfg)
+		stage.Cluster.Flags = append(stage.Cluster.Flags, flags...)
+		return stage, err
+	}
 	return stage, nil
 }
 

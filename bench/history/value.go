@@ -48,6 +48,14 @@ func EntryValue(order []byte, credits bool) []byte {
 	return append([]byte{'-'}, order...)
 }
 
+// ParseEntry returns the arguments of EntryValue. The order is nil if the value is neither a debit nor a credit.
+func ParseEntry(value []byte) (order []byte, credits bool) {
+	if len(value) == 0 || value[0] != '+' && value[0] != '-' {
+		return nil, false
+	}
+	return value[1:], value[0] == '+'
+}
+
 // identify returns the writer, number and side (debit or credit) of the record that was sent with a value. It returns false
 // if the value is not from Value or EntryValue.
 func identify(value []byte) (record, bool) {
