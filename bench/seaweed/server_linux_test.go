@@ -55,13 +55,23 @@ func startServer(t *testing.T) (*testbed.Program, objects.Access) {
 	must(t, err)
 	ctx, cancel := testbed.Within(t.Context(), 5*time.Minute)
 	defer cancel()
-	for client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) != nil {
+	// A new server accepts one object, and then pauses for about 20 s while it adds volumes. Concurrent puts fail meanwhile.
+	ready := func() bool {
+		_ = client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) // fails if the bucket exists
+		for range 10 {
+			if _, err := client.PutObject(ctx, "backups", "probe", strings.NewReader("probe"), 5, minio.PutObjectOptions{}); err != nil {
+				return false
+			}
+		}
+		return client.RemoveObject(ctx, "backups", "probe", minio.RemoveObjectOptions{}) == nil
+	}
+	for !ready() {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-server.Ended():
 			t.Fatalf("SeaweedFS has ended:\n%s", server.Log())
 		case <-ctx.Done():
-			t.Fatalf("SeaweedFS does not create a bucket:\n%s", server.Log())
+			t.Fatalf("SeaweedFS does not store an object:\n%s", server.Log())
 		}
 	}
 	return server, objects.Access{Endpoint: "http://" + addresses[0], AccessKeyID: keyID, SecretAccessKey: wire.NewSecret(secretKey)}
