@@ -2,6 +2,7 @@ package seaweed
 
 import (
 	"flag"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -44,6 +45,7 @@ func startServer(t *testing.T) (*testbed.Program, objects.Access) {
 	for i, part := range []string{"s3", "master", "volume", "filer"} {
 		port := func(n int) string { return strings.TrimPrefix(addresses[n], "127.0.0.1:") }
 		args = append(args, "-"+part+".port="+port(2*i), "-"+part+".port.grpc="+port(2*i+1))
+		t.Cleanup(func() { _ = os.Remove("/tmp/seaweedfs-" + part + "-grpc-" + port(2*i+1) + ".sock") }) // no flag moves this socket
 	}
 	command := exec.Command(*weed, args...)
 	command.Dir, command.Env = dir, []string{"HOME=" + dir, "AWS_ACCESS_KEY_ID=" + keyID, "AWS_SECRET_ACCESS_KEY=" + secretKey}
