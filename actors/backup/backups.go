@@ -107,7 +107,8 @@ func (b *Backups) open(url string) (*archive.Archive, error) {
 	}
 	if url == "" {
 		return nil, wire.Errorf(wire.InvalidConfig,
-			"broker %d has no place for backups: set backup.url on all brokers, such as file:///mnt/backups or s3://bucket/prefix, and restart them", b.Sys.Self)
+			"broker %d has no place for backups: set backup.url on all brokers, such as file:///mnt/backups or s3://bucket/prefix, and restart them",
+			b.Sys.Self)
 	}
 	store, err := b.OpenStore(url, b.access)
 	if err != nil {
@@ -190,6 +191,6 @@ type trouble struct {
 }
 
 func troubleOf(b *Backups, err error) *trouble {
-	lasting := archive.Permanent(err) || errors.Is(err, wire.InvalidConfig) || errors.Is(err, archive.ErrWrongKey)
+	lasting := archive.Permanent(err) || errors.Is(err, wire.InvalidConfig) || errors.Is(err, archive.ErrWrongKey) || errors.Is(err, errNoRoom)
 	return &trouble{fmt.Sprintf("broker %d: %s", b.Sys.Self, textOf(err)), lasting}
 }

@@ -59,7 +59,11 @@ func (c *copier) cut(_ context.Context, q *wire.CutPartitions) *wire.CutEnds {
 	for i := range q.Partitions {
 		var hold *storage.Hold
 		if reply.Ends[i], hold = c.backups.Partitions.Cut(&q.Partitions[i]); hold != nil {
-			local.holds[q.Partitions[i].TopicPartition] = hold
+			tp := q.Partitions[i].TopicPartition
+			if earlier := local.holds[tp]; earlier != nil {
+				earlier.Release()
+			}
+			local.holds[tp] = hold
 		}
 	}
 	return reply

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
@@ -86,7 +87,10 @@ func (f *filler) ledElsewhere(tp wire.TopicPartition) bool {
 	return exists && p.Leader != wire.NoBroker && p.Leader != f.backups.Sys.Self
 }
 
-var errLedElsewhere = errors.New("another replica leads")
+var (
+	errLedElsewhere = errors.New("another replica leads")
+	errNoRoom       = errors.New("the restored topic would leave less than 10 % of a disk free for the other topics: free space, or delete the restored topic")
+)
 
 func (f *filler) attempt(r *metadata.Restore, all *fills, one *fill, log *replica.Filling) error {
 	ctx := log.Context
@@ -107,12 +111,15 @@ func (f *filler) attempt(r *metadata.Restore, all *fills, one *fill, log *replic
 	}
 	reader := src.readers.Get().(*archive.Reader)
 	defer src.readers.Put(reader)
-	copied := int64(0)
+	copied, total := int64(0), saved.Bytes()
 	for _, piece := range saved.Pieces {
 		if f.ledElsewhere(log.TP) {
 			return errLedElsewhere
 		}
 		if piece.To > log.End() {
+			if size, free := log.Space(); r.Topic != "" && !backup.MayFill(total-copied, size, free) {
+				return errNoRoom
+			}
 			if err := reader.Read(ctx, from, piece, log.Append); err != nil {
 				return err
 			}

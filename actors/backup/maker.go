@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -26,7 +25,7 @@ type maker struct {
 	mu       sync.Mutex // guards the remaining fields while brokers are being asked
 	logs     archive.Logs
 	progress wire.RunningBackup
-	farthest int64 // most bytes that logs has had
+	farthest int64 // most bytes of this backup that logs has had
 }
 
 // patience is how long a maker tries again without any progress.
@@ -37,13 +36,14 @@ func (m *maker) run(ctx context.Context) (wire.Backup, error) {
 	if err != nil {
 		return wire.Backup{}, err
 	}
-	if m.draft, m.logs, err = a.Begin(ctx, m.Sys.Image.Load().ClusterID()); err != nil {
+	image, base := m.Sys.Image.Load(), ""
+	if !m.order.Full {
+		base = image.Backups().Base
+	}
+	if m.draft, m.logs, err = a.Begin(ctx, image.ClusterID(), base); err != nil {
 		return wire.Backup{}, err
 	}
 	defer m.end(ctx)
-	if m.order.Full {
-		clear(m.logs)
-	}
 	for progressed := m.Sys.Now(); ; {
 		manifest, err := m.attempt(ctx)
 		if err == nil {
@@ -75,10 +75,7 @@ func (m *maker) end(ctx context.Context) {
 // advanced reports whether the store has more of the backup than after any earlier attempt. Copying the same records again and again
 // is no progress. Neither is copying only what producers have added, so the bytes must have grown by a percent.
 func (m *maker) advanced() bool {
-	var bytes int64
-	for _, log := range m.logs {
-		bytes += log.Bytes()
-	}
+	_, bytes := m.draft.Bytes(m.logs)
 	if bytes <= m.farthest+m.farthest/100 {
 		return false
 	}
@@ -101,21 +98,20 @@ func (m *maker) attempt(ctx context.Context) (*archive.Manifest, error) {
 	if err := c.take(ctx); err != nil {
 		return nil, err
 	}
-	patterns := slices.Concat(m.order.Exclude, c.image.BackupExclusions())
-	if err := m.copy(ctx, c, m.plan(c, patterns)); err != nil {
+	if err := m.copy(ctx, c, m.plan(c)); err != nil {
 		return nil, err
 	}
 	c.ends = nil // the brokers have released all partitions
-	return m.describe(c, patterns)
+	return m.describe(c)
 }
 
 // plan replaces m.logs with the logs of a cut, which have only the reused pieces so far. It returns what each broker has to copy.
-func (m *maker) plan(c *cut, patterns []string) map[wire.BrokerID][]wire.CopyRange {
+func (m *maker) plan(c *cut) map[wire.BrokerID][]wire.CopyRange {
 	logs, ranges, total := make(archive.Logs, len(m.logs)), make(map[wire.BrokerID][]wire.CopyRange), int64(0)
 	for broker, ends := range c.ends {
 		ranges[broker] = nil // a broker with nothing to copy must learn that too
 		for _, end := range ends {
-			if topic, _ := c.image.TopicByID(end.Topic); backup.Excluded(patterns, topic.Name) {
+			if topic, _ := c.image.TopicByID(end.Topic); backup.Excluded(c.patterns, topic.Name) {
 				logs[end.TopicPartition] = archive.Log{Start: end.End, End: end.End} // so that no group is ahead of the restored partition
 				continue
 			}
@@ -125,6 +121,13 @@ func (m *maker) plan(c *cut, patterns []string) map[wire.BrokerID][]wire.CopyRan
 				ranges[broker] = append(ranges[broker], wire.CopyRange{TopicPartition: end.TopicPartition, From: from, To: end.End})
 				total += backup.Estimate(end.CutEnd, from)
 			}
+		}
+	}
+	for name := range c.unavailable {
+		t, _ := c.image.Topic(name)
+		for number := range t.Partitions {
+			tp := wire.TopicPartition{Topic: t.ID, Partition: number}
+			logs[tp] = archive.Log{Start: m.logs[tp].End, End: m.logs[tp].End} // the last end that a backup knows
 		}
 	}
 	m.logs = logs
@@ -191,7 +194,7 @@ func copyError(broker wire.BrokerID, outcome error) error {
 }
 
 // describe returns the manifest of a cut whose records are copied.
-func (m *maker) describe(c *cut, patterns []string) (manifest *archive.Manifest, err error) {
+func (m *maker) describe(c *cut) (manifest *archive.Manifest, err error) {
 	saved, users := c.image.Save(c.omits)
 	manifest = &archive.Manifest{Backup: wire.Backup{Time: c.time}, Metadata: saved.Encode(), Logs: m.logs}
 	for _, t := range saved.Topics {
@@ -200,7 +203,7 @@ func (m *maker) describe(c *cut, patterns []string) (manifest *archive.Manifest,
 		}
 		manifest.Topics++
 		manifest.Partitions += int(t.Partitions)
-		if backup.Excluded(patterns, t.Name) {
+		if backup.Excluded(c.patterns, t.Name) {
 			manifest.ExcludedTopics++
 		}
 	}

@@ -20,6 +20,9 @@ type cut struct {
 	image *metadata.Local // the metadata of the backup, once the step ReadMetadata is over
 	time  time.Time
 	ends  map[wire.BrokerID][]partitionEnd // has each broker that may hold records for the cut
+
+	patterns    []string        // of the excluded topics
+	unavailable map[string]bool // excluded topics that have a partition without a leader; the cut has none of their ends
 }
 
 type partitionEnd struct {
@@ -28,14 +31,18 @@ type partitionEnd struct {
 }
 
 func (c *cut) take(ctx context.Context) (err error) {
-	c.image = c.Sys.Image.Load()
-	// Each step would fail too, but only after it has delayed transactions.
+	c.image, c.unavailable = c.Sys.Image.Load(), make(map[string]bool)
+	c.patterns = slices.Concat(c.order.Exclude, c.image.BackupExclusions())
 	for tp := range c.image.Leaderless() {
-		if t, _ := c.image.TopicByID(tp.Topic); !c.omits(t.Name) {
+		switch t, _ := c.image.TopicByID(tp.Topic); {
+		case c.unavailable[t.Name] || c.omits(t.Name):
+		case backup.Excluded(c.patterns, t.Name):
+			c.unavailable[t.Name] = true
+		default: // a step would fail too, but only after it has delayed transactions
 			return fmt.Errorf("partition %d of topic %s has no leader", tp.Partition, t.Name)
 		}
 	}
-	rules := backup.NewCut(c.image, c.omits)
+	rules := backup.NewCut(c.image, func(topic string) bool { return c.unavailable[topic] || c.omits(topic) })
 	for rules.Step() != backup.Done {
 		image, err := c.step(ctx, rules)
 		if err == nil {
@@ -51,10 +58,15 @@ func (c *cut) take(ctx context.Context) (err error) {
 	return nil
 }
 
-// omits reports whether the backup lacks a topic because the topic is being restored.
+// omits reports whether the backup lacks a topic because the topic is being restored, and no client can have used it yet.
 func (c *cut) omits(topic string) bool {
-	restore := c.image.Restore()
-	return restore.Runs() && restore.As == topic
+	if restore := c.image.Restore(); restore.As != topic {
+		return false
+	}
+	for t, unfilled := range c.image.Restoring() {
+		return unfilled == int(t.Partitions)
+	}
+	return false
 }
 
 // step carries out the present step. For a step that reads the metadata, it returns the image.

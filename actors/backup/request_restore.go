@@ -121,7 +121,7 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 			notes = append(notes, fmt.Sprintf(format, args...))
 		}
 	}
-	whole := order.Topic == ""
+	whole, age := order.Topic == "", b.Sys.Now().Sub(m.Time)
 	note(whole && m.UsersLeftOut > 0, "users are left out (%d), because the backup was made without backup.key", m.UsersLeftOut)
 	note(whole && m.Users > 0 && !order.Users, "users are left out (%d), because this cluster has no backup.key", m.Users)
 	note(whole && m.ExcludedTopics > 0, "topics whose records the backup leaves out begin empty (%d)", m.ExcludedTopics)
@@ -135,17 +135,19 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 		if int(t.Factor) > image.Hosts() {
 			fewer = append(fewer, t.Name)
 		}
-		if expiresAtOnce(&t, order.Configs, b.Sys.Now().Sub(m.Time)) {
+		if expiresAtOnce(&t, order.Configs, age) {
 			expiring = append(expiring, t.Name)
 		}
 	}
 	note(len(fewer) > 0, "the replication factor is lowered to the number of brokers, %d, for %s", image.Hosts(), some(fewer))
-	note(len(expiring) > 0, "retention will delete the restored records of %s at once, because the backup is older than retention.ms; "+
+	note(len(expiring) > 0, "retention will delete many or all restored records of %s at once, because the backup is older than half of retention.ms; "+
 		"to keep them, restore with retention.ms=-1", some(expiring))
+	note(whole && age/time.Minute > time.Duration(image.Number("offsets.retention.minutes")/2),
+		"groups without members may lose their offsets at once, because the backup is older than half of offsets.retention.minutes")
 	return notes
 }
 
-// expiresAtOnce reports whether a topic keeps its records for less than the age of a backup.
+// expiresAtOnce reports whether a topic keeps its records for less than twice the age of a backup.
 func expiresAtOnce(t *metadata.SavedTopic, override []metadata.Setting, age time.Duration) bool {
 	value := func(key string) string {
 		if i := slices.IndexFunc(override, func(s metadata.Setting) bool { return s.Key == key }); i >= 0 {
@@ -154,7 +156,7 @@ func expiresAtOnce(t *metadata.SavedTopic, override []metadata.Setting, age time
 		return t.Value(key)
 	}
 	retention, err := strconv.ParseInt(value("retention.ms"), 10, 64)
-	return err == nil && retention >= 0 && retention < age.Milliseconds() && strings.Contains(value("cleanup.policy"), "delete")
+	return err == nil && retention >= 0 && retention/2 < age.Milliseconds() && strings.Contains(value("cleanup.policy"), "delete")
 }
 
 // some names the first few topics of a list.

@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -91,6 +92,16 @@ func (f *Filling) Begin(start wire.Offset) error {
 	}
 }
 
+// restoredProducers is the number of producers above which a Filling keeps only those with an open transaction. No restored producer
+// ever writes again.
+const restoredProducers = 10_000
+
+// Space returns the size and the free space of the log's disk, in bytes. The size is not positive if it is unknown.
+func (f *Filling) Space() (size, free int64) {
+	_, size, free = f.log.Dir().Disk()
+	return size, free
+}
+
 // Append appends those of the batches that the log lacks. It sets metadata.RestoredProducer in their producer ids.
 func (f *Filling) Append(batches []byte) error {
 	missing, end := batches, f.End()
@@ -120,7 +131,9 @@ func (f *Filling) Append(batches []byte) error {
 		}
 		rest = after
 	}
-	f.accounted = f.End()
+	if f.accounted = f.End(); f.producers.Len() > restoredProducers {
+		f.producers.Expire(math.MaxInt64)
+	}
 	return err
 }
 

@@ -5,6 +5,7 @@
 //	reuse.go      which records an earlier backup has already
 //	schedule.go   when the next backup begins, and which ones expire
 //	exclude.go    which topics are left out
+//	room.go       whether a restored topic fits beside the others
 //
 // Invariants:
 //

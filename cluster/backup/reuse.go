@@ -31,7 +31,7 @@ func Reuse(pieces []wire.BackupPiece, end wire.CutEnd) (kept []wire.BackupPiece,
 		return nil, start, start // compaction has removed most of these records
 	}
 	if saved < end.End {
-		kept = withoutFragments(kept)
+		kept = withoutFragments(kept, end.Purged)
 	}
 	return slices.Clip(kept), start, max(start, Saved(kept))
 }
@@ -45,11 +45,12 @@ const (
 
 // withoutFragments drops a long run of small pieces from the end, so that they are copied again as one piece. Otherwise each backup
 // would add a piece for each active partition to all later manifests. The oldest piece of the run is at most as large as the rest, so
-// each copy at least doubles the piece of its records, and a record is copied only a few times.
-func withoutFragments(pieces []wire.BackupPiece) []wire.BackupPiece {
+// each copy at least doubles the piece of its records, and a record is copied only a few times. A piece that begins below purged stays,
+// because it may have a tombstone or marker that the log no longer has.
+func withoutFragments(pieces []wire.BackupPiece, purged wire.Offset) []wire.BackupPiece {
 	first, later := len(pieces), int64(0)
 	for i, p := range slices.Backward(pieces) {
-		if p.Bytes >= largePiece {
+		if p.Bytes >= largePiece || p.From < purged {
 			break
 		}
 		if p.Bytes <= later && len(pieces)-i >= mergedPieces {

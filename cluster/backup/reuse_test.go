@@ -99,3 +99,14 @@ func TestPatternsLeaveOutTopicsButNoInternalOne(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoredTopicLeavesRoomForOtherTopics(t *testing.T) {
+	for _, c := range []struct {
+		bytes, size, free int64
+		want              bool
+	}{{400, 1000, 500, true}, {401, 1000, 500, false}, {1, 10_000, 500, true}, {6, 10_000, 500, false}, {400, 0, 0, true}} {
+		if got := MayFill(c.bytes, c.size, c.free); got != c.want {
+			t.Errorf("%d bytes fit on a disk of %d with %d free = %t, want %t", c.bytes, c.size, c.free, got, c.want)
+		}
+	}
+}

@@ -22,6 +22,9 @@ type Backups struct {
 	Last       wire.Backup // newest complete backup
 	LastNumber int64
 	Failed     wire.FailedBackup
+	// Base is the id of the last backup that this metadata log has seen end. Only its records are reused. Another backup in the store
+	// may come from before a disk was rolled back, and have other records with the same offsets and epochs.
+	Base string
 }
 
 // BackupOrder says how a backup is to be made.
@@ -123,7 +126,7 @@ func (c EndBackup) Decide(img *Image, env Env) Decision {
 	if b.Running = false; c.Failure != "" {
 		b.Failed = wire.FailedBackup{Number: c.Number, Time: inMillis(env.Now), Why: shortFailure(c.Failure)}
 	} else {
-		b.Last, b.LastNumber, b.Failed = c.Made, c.Number, wire.FailedBackup{}
+		b.Last, b.Base, b.LastNumber, b.Failed = c.Made, c.Made.ID, c.Number, wire.FailedBackup{}
 		b.Last.Time = inMillis(b.Last.Time)
 	}
 	return Decision{Records: []Record{&BackupsChanged{b}}}

@@ -64,7 +64,7 @@ func (b *Backups) fields(f *codec) {
 	f.moment(&b.Order.Began, &b.Failed.Time)
 	f.bool(&b.Running)
 	f.backup(&b.Last)
-	text(f, &b.Failed.Why)
+	text(f, &b.Failed.Why, &b.Base)
 }
 
 func (c *BeginRestore) fields(f *codec) {

@@ -84,8 +84,14 @@ func TestMetadataOfBackupKeepsItsBytes(t *testing.T) {
 func TestBackupHasNoSettingsOfMachinesOrBackups(t *testing.T) {
 	c := newCluster(t, 1)
 	c.write([]Record{&ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigBroker}, Set: []Setting{
-		{"backup.interval.ms", "1000"}, {"cordoned.log.dirs", "/a"}, {"group:g:share.isolation.level", "read_committed"}, {"log.segment.bytes", "2000000"},
-		{"listener.name.a.ssl.key.password", "secret"}, {"metadata.voters", "5"}, {"ssl.keystore.location", "/k"}, {"ssl.keystore.password", "secret"},
+		{"backup.interval.ms", "1000"},
+		{"cordoned.log.dirs", "/a"},
+		{"group:g:share.isolation.level", "read_committed"},
+		{"log.segment.bytes", "2000000"},
+		{"listener.name.a.ssl.key.password", "secret"},
+		{"metadata.voters", "5"},
+		{"ssl.keystore.location", "/k"},
+		{"ssl.keystore.password", "secret"},
 	}}})
 	c.mustCreate("orders", 2, 1, "leader.replication.throttled.replicas", "0:1", "retention.bytes", "5")
 	saved, _ := c.img.Local(1, map[string]string{"log.retention.hours": "2"}).Save(func(string) bool { return false })
@@ -201,5 +207,16 @@ func TestRestoreReservesNamesAndNeedsEmptyCluster(t *testing.T) {
 	id := c.restore(someRestore())
 	if copied, _ := c.img.TopicByID(id); copied.Name != "copy" || id == (wire.TopicID{7}) || c.img.Unfilled(original, 0) || c.img.acls.Len() > 0 {
 		t.Errorf("restored topic = %+v with %d ACLs, want a new id, the name copy, and nothing else restored", copied, c.img.acls.Len())
+	}
+}
+
+func TestRestoreCreatesInternalTopicsAfterAllOthers(t *testing.T) {
+	saved := &Saved{Topics: []SavedTopic{{Name: wire.ShareStateTopic, Partitions: 1}}}
+	for range 2 * restoreBatch {
+		saved.Topics = append(saved.Topics, SavedTopic{Name: "jobs", Partitions: 1})
+	}
+	commands := newCluster(t, 1).img.RestoreCommands(saved, nil, someSecret)
+	if last := commands[len(commands)-1].(RestoreTopics); !last.Last || len(last.Topics) != 1 || last.Topics[0].Name != wire.ShareStateTopic {
+		t.Errorf("last command has %d topics, beginning with %s; want only %s", len(last.Topics), last.Topics[0].Name, wire.ShareStateTopic)
 	}
 }

@@ -83,7 +83,7 @@ func everyRecord() []Record {
 		&DrainThrottled{Broker: 1, Epoch: 4, Rate: 1 << 33},
 		&BackupsChanged{Backups{
 			Order: BackupOrder{BeginBackup{wire.CreateBackup{Exclude: []string{"t*"}, Full: true}, 7}, 3, someBackup().Time}, Running: true,
-			Last: someBackup(), LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},
+			Last: someBackup(), Base: "b", LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},
 		}},
 		&RestoreChanged{NextProducerID: 1 << 40, Restore: Restore{
 			BeginRestore: someRestore(), Number: 2, Began: someBackup().Time, Ended: someBackup().Time, Failure: "missing",

@@ -121,7 +121,8 @@ func (c BeginRestore) validate(img *Image) error {
 		}
 	}
 	if c.Cluster == img.clusterID {
-		return wire.Errorf(wire.InvalidRequest, "this cluster has the id of the cluster in the backup, %s: start the new brokers without a cluster id, or with another one", c.Cluster)
+		return wire.Errorf(wire.InvalidRequest,
+			"this cluster has the id of the cluster in the backup, %s: start the new brokers without a cluster id, or with another one", c.Cluster)
 	}
 	return nil
 }
@@ -217,7 +218,8 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 	case d.img.topicByName(saved.Name) != nil || d.img.topicByID(saved.ID) != nil || d.img.WasDeleted(saved.ID):
 		return nil, wire.Errorf(wire.TopicAlreadyExists, "this cluster has or had topic %s: restore into a new cluster with empty directories", saved.Name)
 	case saved.Partitions < 1 || saved.Partitions > maxRestoredPartitions || saved.LeaderEpoch < 0 || saved.LeaderEpoch == math.MaxInt32:
-		return nil, wire.Errorf(wire.InvalidRequest, "topic %s cannot be restored with %d partitions in leader epoch %d", saved.Name, saved.Partitions, saved.LeaderEpoch)
+		return nil, wire.Errorf(wire.InvalidRequest,
+			"topic %s cannot be restored with %d partitions in leader epoch %d", saved.Name, saved.Partitions, saved.LeaderEpoch)
 	}
 	factor := max(1, min(int(saved.Factor), d.img.Hosts(), MaxReplicas))
 	assignment, err := d.img.placeReplicas(d.next, 0, int(saved.Partitions), factor)

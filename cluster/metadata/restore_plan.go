@@ -37,7 +37,10 @@ func (img *Image) RestoreCommands(s *Saved, users []wire.AlterCredentials, secre
 		commands = append(commands, AlterCredentials{Users: some, Secret: secret})
 	}
 	next, partitions := RestoreTopics{Number: r.Number}, 0
-	for _, t := range s.Topics {
+	// The internal topics come last, because their coordinators delete the progress in topics that do not exist.
+	internal := func(t SavedTopic) bool { return wire.IsInternalTopic(t.Name) }
+	others := func(t SavedTopic) bool { return !internal(t) }
+	for _, t := range slices.Concat(slices.DeleteFunc(slices.Clone(s.Topics), internal), slices.DeleteFunc(slices.Clone(s.Topics), others)) {
 		if len(next.Topics) == restoreBatch || partitions+int(t.Partitions) > MaxPartitionsPerRequest {
 			commands, next.Topics, partitions = append(commands, next), nil, 0
 		}

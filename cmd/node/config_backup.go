@@ -28,7 +28,8 @@ func (c *Config) readBackups(settings map[string]Setting) error {
 	}
 	// A restore uses the endpoint also without a backup.url. The bucket and the keys are placeholders, since Open sends nothing.
 	if access.Endpoint != "" {
-		if _, err := objects.Open("s3://bucket", objects.Access{Endpoint: access.Endpoint, AccessKeyID: "-", SecretAccessKey: wire.NewSecret("-")}); err != nil {
+		onlyEndpoint := objects.Access{Endpoint: access.Endpoint, AccessKeyID: "-", SecretAccessKey: wire.NewSecret("-")}
+		if _, err := objects.Open("s3://bucket", onlyEndpoint); err != nil {
 			return wrong(metadata.KeyBackupEndpoint, err)
 		}
 	}

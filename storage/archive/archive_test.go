@@ -35,11 +35,12 @@ type testArchive struct {
 	*Archive
 	t      *testing.T
 	memory *objectstest.Memory
+	last   map[string]string // id of the last backup, by cluster
 }
 
 func newArchive(t *testing.T) *testArchive {
 	memory := objectstest.NewMemory()
-	return &testArchive{New(memory, time.Now), t, memory}
+	return &testArchive{New(memory, time.Now), t, memory, map[string]string{}}
 }
 
 func (a *testArchive) must(err error) {
@@ -52,7 +53,7 @@ func (a *testArchive) must(err error) {
 // begin begins a backup, and copies the partition orders up to an offset.
 func (a *testArchive) begin(cluster string, end wire.Offset, batchBytes int) (*Draft, *Manifest) {
 	a.t.Helper()
-	d, logs, err := a.Begin(a.t.Context(), cluster)
+	d, logs, err := a.Begin(a.t.Context(), cluster, a.last[cluster])
 	a.must(err)
 	log := logs[orders]
 	a.must(a.Upload(a.t.Context(), d.Ref, []Source{{wire.CopyRange{TopicPartition: orders, From: log.End, To: end}, filled(batchBytes)}},
@@ -65,6 +66,7 @@ func (a *testArchive) backUp(cluster string, end wire.Offset) *Manifest {
 	a.t.Helper()
 	d, m := a.begin(cluster, end, 10)
 	a.must(errors.Join(d.Complete(a.t.Context(), m), d.End(a.t.Context())))
+	a.last[cluster] = m.ID
 	return m
 }
 
@@ -309,5 +311,14 @@ func TestSecretsNeedTheirKey(t *testing.T) {
 	}
 	if _, err := Unseal(wire.NewSecret("wrong"), ref, sealed); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("secrets with another key = %v, want ErrWrongKey", err)
+	}
+}
+
+func TestDeeplyNestedSectionIsDamaged(t *testing.T) {
+	content := slices.Concat([]byte("\x81\xa7unknown"), bytes.Repeat([]byte{0x91}, 1000), []byte{0})
+	section := binary.BigEndian.AppendUint32(nil, uint32(len(content)))
+	section = binary.BigEndian.AppendUint32(section, crc32.Checksum(content, castagnoli))
+	if err := readSection(bytes.NewReader(append(section, content...)), "key", new(body)); !errors.Is(err, ErrDamaged) {
+		t.Errorf("readSection = %v, want ErrDamaged", err)
 	}
 }

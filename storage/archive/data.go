@@ -54,7 +54,7 @@ func (r *Reader) Read(ctx context.Context, tp wire.TopicPartition, p wire.Backup
 	if err != nil {
 		return err
 	}
-	defer content.Close()
+	defer func() { _ = content.Close() }()
 	return r.read(content, tp, p, use)
 }
 

@@ -28,9 +28,9 @@ type Draft struct {
 	doubt   bool // the manifest may exist, or may still appear
 }
 
-// Begin begins a backup of a cluster. The caller must call End. Begin also returns the logs of the newest backup, as far as their
-// objects still exist. No sweep removes these objects before End.
-func (a *Archive) Begin(ctx context.Context, cluster string) (*Draft, Logs, error) {
+// Begin begins a backup of a cluster. The caller must call End. Begin also returns the logs of the backup with the id base, as far as
+// their objects still exist. No sweep removes these objects before End.
+func (a *Archive) Begin(ctx context.Context, cluster, base string) (*Draft, Logs, error) {
 	refs, err := a.Backups(ctx, cluster)
 	if err != nil {
 		return nil, nil, err
@@ -43,10 +43,10 @@ func (a *Archive) Begin(ctx context.Context, cluster string) (*Draft, Logs, erro
 	if err := a.store.Put(ctx, d.running(), nil); err != nil {
 		return nil, nil, err
 	}
-	if len(refs) == 0 {
+	if base == "" {
 		return d, Logs{}, nil
 	}
-	logs, err := a.intactLogs(ctx, refs[len(refs)-1])
+	logs, err := a.intactLogs(ctx, Ref{cluster, base})
 	if err != nil {
 		return nil, nil, errors.Join(err, d.End(ctx))
 	}
@@ -134,16 +134,22 @@ func (a *Archive) checkRunning(ctx context.Context, ref Ref) error {
 	return r.Close()
 }
 
-// Complete makes the backup exist. It fills in the ids and sizes of m.
-func (d *Draft) Complete(ctx context.Context, m *Manifest) error {
-	m.ID, m.ClusterID, m.Bytes, m.CopiedBytes = d.ID, d.Cluster, 0, 0
-	for _, log := range m.Logs {
+// Bytes returns the size of the pieces of logs, and the part of it that this backup has copied.
+func (d *Draft) Bytes(logs Logs) (all, copied int64) {
+	for _, log := range logs {
 		for _, p := range log.Pieces {
-			if m.Bytes += p.Bytes; strings.HasPrefix(p.Object, d.ID+"/") {
-				m.CopiedBytes += p.Bytes
+			if all += p.Bytes; strings.HasPrefix(p.Object, d.ID+"/") {
+				copied += p.Bytes
 			}
 		}
 	}
+	return all, copied
+}
+
+// Complete makes the backup exist. It fills in the ids and sizes of m.
+func (d *Draft) Complete(ctx context.Context, m *Manifest) error {
+	m.ID, m.ClusterID = d.ID, d.Cluster
+	m.Bytes, m.CopiedBytes = d.Bytes(m.Logs)
 	if err := m.Logs.validate(); err != nil {
 		return fmt.Errorf("the backup would have a gap, which is a bug: %w", err)
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -140,7 +141,7 @@ func (a *Archive) Describe(ctx context.Context, ref Ref) (wire.Backup, error) {
 	if err != nil {
 		return wire.Backup{}, err
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	return readSummary(r, ref)
 }
 
@@ -150,7 +151,7 @@ func (a *Archive) Load(ctx context.Context, ref Ref) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	return readManifest(r, ref)
 }
 
@@ -224,8 +225,7 @@ func readSection(r io.Reader, key string, into any) error {
 	case crc32.Checksum(content, castagnoli) != binary.BigEndian.Uint32(head[4:]):
 		return damaged(key, "a checksum is wrong")
 	}
-	// Skip fails if a list claims more elements than the bytes have. The library would allocate memory for them first.
-	if err = msgpack.NewDecoder(bytes.NewReader(content)).Skip(); err == nil {
+	if err = checkShape(msgpack.NewDecoder(bytes.NewReader(content)), maxDepth); err == nil {
 		err = msgpack.Unmarshal(content, into)
 	}
 	if err != nil {
@@ -234,13 +234,39 @@ func readSection(r io.Reader, key string, into any) error {
 	return nil
 }
 
+// maxDepth limits how deeply the lists and maps of a section are nested.
+const maxDepth = 16
+
+// checkShape skips a value. It fails if the value is nested too deeply, or if a list claims more elements than the bytes have. The
+// library would overflow the stack, or allocate memory for these elements.
+func checkShape(d *msgpack.Decoder, depth int) error {
+	code, err := d.PeekCode()
+	var values int
+	switch {
+	case err != nil:
+	case depth == 0:
+		return errors.New("values are nested too deeply")
+	case msgpcode.IsFixedArray(code) || code == msgpcode.Array16 || code == msgpcode.Array32:
+		values, err = d.DecodeArrayLen()
+	case msgpcode.IsFixedMap(code) || code == msgpcode.Map16 || code == msgpcode.Map32:
+		values, err = d.DecodeMapLen()
+		values *= 2
+	default:
+		return d.Skip()
+	}
+	for ; values > 0 && err == nil; values-- {
+		err = checkShape(d, depth-1)
+	}
+	return err
+}
+
 // readFull fills b. An object that ends earlier is damaged. A broken connection is not, although its error can wrap io.ErrUnexpectedEOF.
 func readFull(r io.Reader, key string, b []byte) error {
 	for len(b) > 0 {
 		n, err := r.Read(b)
 		switch b = b[n:]; {
 		case len(b) == 0 || err == nil:
-		case err == io.EOF: //nolint:errorlint // only the bare value means the end
+		case err == io.EOF: // only the bare value means the end
 			return damaged(key, "it ends early")
 		default:
 			return fmt.Errorf("read %s: %w", key, err)

@@ -87,7 +87,7 @@ func (r *Reader) verify(ctx context.Context, pieces []wire.CopiedPiece) error {
 	if err != nil {
 		return err
 	}
-	defer content.Close()
+	defer func() { _ = content.Close() }()
 	position := int64(0)
 	for _, p := range pieces {
 		if _, err := io.Copy(io.Discard, io.LimitReader(content, p.Position-position)); err != nil {
