@@ -148,3 +148,27 @@ func TestMergedPiecesKeepMarkerOfEarlierPiece(t *testing.T) {
 		cl.expectVisible("copy", fmt.Sprint("0[ ]", end))
 	})
 }
+
+func TestRestartedBrokerRepeatsNoBackupOrRestoreThatHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := objectstest.NewMemory()
+		cl := startBackedUp(t, "production", 1, store)
+		defer cl.end()
+		cl.put(cl.smallTopic(1), "a", someValue)
+		cl.backUp()
+		drill := startBackedUp(t, "drill", 1, store)
+		defer drill.end()
+		drill.restore(wire.RestoreBackup{})
+		for _, restarted := range []*cluster{cl, drill} {
+			for i := range 100 { // a long log is replayed in several steps
+				restarted.any().alter(wire.ConfigResource{Type: wire.ConfigTopic, Name: "orders"}, fmt.Sprint("segment.ms=", 1000+i))
+			}
+			restarted.kill(1)
+			before := store.Requests()
+			restarted.startAll(1)
+			if time.Sleep(5 * time.Second); store.Requests() != before {
+				t.Errorf("cluster %s has sent %d requests to the store after a restart, want none", restarted.id, store.Requests()-before)
+			}
+		}
+	})
+}

@@ -95,7 +95,8 @@ func (b *Backups) ImageChanged(before, image *metadata.Local, delta *metadata.De
 	}
 	was, is := before.Backups(), image.Backups()
 	backupChanged := was.Order.Number != is.Order.Number || was.Running != is.Running || isScheduled(before) != isScheduled(image)
-	if backupChanged || before.Restore().Number != image.Restore().Number || before.Controller() != image.Controller() || len(delta.Configs) > 0 {
+	roleChanged := directs(before, b.Sys.Incarnation) != directs(image, b.Sys.Incarnation)
+	if backupChanged || roleChanged || before.Restore().Number != image.Restore().Number || len(delta.Configs) > 0 {
 		b.Sys.Send(b.director, &reconsider{})
 	}
 }

@@ -50,6 +50,8 @@ const (
 	// retryPause is the pause before a step is tried again. It is longer than wire.LongestHold, so cuts that keep failing
 	// leave most of the time to transactions.
 	retryPause = 2 * time.Second
+	// checkInterval is the time between two looks at the image while a job waits for a change.
+	checkInterval = 50 * time.Millisecond
 )
 
 // Receive implements actor.Actor.
@@ -72,7 +74,7 @@ func (d *director) Receive(ctx actor.Context) {
 // plan starts and stops jobs.
 func (d *director) plan() {
 	image, now := d.Sys.Image.Load(), d.Sys.Now()
-	if image.Controller() != d.Sys.Self || d.ctx.Err() != nil {
+	if !directs(image, d.Sys.Incarnation) || d.ctx.Err() != nil {
 		d.backing.stop()
 		d.restore.stop()
 		d.alarm.Stop()
@@ -88,6 +90,13 @@ func (d *director) plan() {
 	if d.backing.cancel == nil {
 		d.planBackup(image, now)
 	}
+}
+
+// directs reports whether the director of a broker has work. A starting broker gets old images first, with orders that have long ended.
+// The image of a new controller can lag too, so each job also confirms its order.
+func directs(image *metadata.Local, incarnation wire.Incarnation) bool {
+	r, registered := image.Registration(image.Self)
+	return image.Controller() == image.Self && registered && r.Incarnation == incarnation
 }
 
 func (d *director) planBackup(image *metadata.Local, now time.Time) {
@@ -142,6 +151,10 @@ func (b *Backups) beginScheduled(ctx context.Context) {
 
 // runBackup makes a backup, and writes its outcome to the metadata.
 func (b *Backups) runBackup(ctx context.Context, order metadata.BackupOrder) {
+	if b.Controller.AskForError(ctx, metadata.ConfirmBackup{Number: order.Number}) != nil {
+		b.Sys.Pause(ctx, checkInterval) // the director starts the backup again if it still runs
+		return
+	}
 	m := &maker{Backups: b, order: order}
 	b.making.Store(m)
 	defer b.making.Store(nil)

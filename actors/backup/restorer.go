@@ -6,15 +6,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
 )
-
-// fillCheckInterval is the time between two checks whether all partitions of a restore have a leader.
-const fillCheckInterval = 50 * time.Millisecond
 
 // runRestore takes the controller's steps of a restore, which metadata/restore.go lists. It returns when the restore or ctx has ended.
 func (b *Backups) runRestore(ctx context.Context, r *metadata.Restore) {
@@ -39,13 +35,16 @@ func (b *Backups) runRestore(ctx context.Context, r *metadata.Restore) {
 	b.restoreProblem.Store(nil)
 	for ended := false; !ended; {
 		image := b.Sys.Image.Load()
+		if now := image.Restore(); !now.Runs() || now.Number != r.Number {
+			return // an earlier controller has ended the restore
+		}
 		if deleted, filled := outcome(image); filled {
 			if deleted > 0 && end.Failure == "" {
 				end.Failure = fmt.Sprintf("topics were deleted during the restore (%d)", deleted)
 			}
 			ended = b.Controller.AskForError(ctx, end) == nil
 		}
-		if !ended && !b.Sys.Pause(ctx, fillCheckInterval) {
+		if !ended && !b.Sys.Pause(ctx, checkInterval) {
 			return
 		}
 	}
@@ -93,6 +92,11 @@ func (b *Backups) createRestored(ctx context.Context, r *metadata.Restore) error
 		reply, err := b.Controller.Ask(ctx, command)
 		if err != nil {
 			return err
+		}
+		// The first command has no effect once the topics are created. Its reply brings the image up to date. The later
+		// commands must not follow then, since they would bring back ACLs and users that were deleted since.
+		if now := b.Sys.Image.Load().Restore(); now.Number != r.Number || now.Created || !now.Runs() {
+			return nil
 		}
 		refused, _ := reply.(error)
 		if errs, ok := reply.([]error); ok {
