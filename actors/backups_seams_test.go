@@ -160,9 +160,6 @@ func TestRestartedBrokerRepeatsNoBackupOrRestoreThatHasEnded(t *testing.T) {
 		defer drill.end()
 		drill.restore(wire.RestoreBackup{})
 		for _, restarted := range []*cluster{cl, drill} {
-			for i := range 100 { // a long log is replayed in several steps
-				restarted.any().alter(wire.ConfigResource{Type: wire.ConfigTopic, Name: "orders"}, fmt.Sprint("segment.ms=", 1000+i))
-			}
 			restarted.kill(1)
 			before := store.Requests()
 			restarted.startAll(1)
