@@ -82,7 +82,8 @@ func (a Application) Start(ctx context.Context, java Java, directory string) (*W
 
 // Write writes records with the given keys and values to a topic, and waits until they are acknowledged. "" stands for no key.
 func (a Application) Write(ctx context.Context, topic string, records iter.Seq2[string, string]) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(a.Bootstrap, ",")...))
+	// A broker may be killed during the first request. Without AlwaysRetryEOF, the client would take that for missing TLS, and give up.
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(a.Bootstrap, ",")...), kgo.AlwaysRetryEOF())
 	if err != nil {
 		return err
 	}
