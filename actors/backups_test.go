@@ -346,6 +346,9 @@ func TestDamagedObjectStopsRestoreUntilItIsMendedAlsoAcrossPowerCuts(t *testing.
 		store.Damage(object, -1)
 		drill.awaitRestore()
 		drill.expectVisible("orders", "0[ 0:a 1:b 2:c ]3")
+		if notes := drill.beginRestore(wire.RestoreBackup{}); len(notes) != 1 || !strings.Contains(notes[0], "restored already") {
+			t.Errorf("notes of a repeated request = %q, want that the backup is restored already", notes)
+		}
 	})
 }
 

@@ -79,7 +79,9 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 			needed = max(cfg.MinISR, 1)
 		}
 		for n := range topic.Partitions {
-			if p, ok := image.Partition(topic.ID, n); ok {
+			if image.Unfilled(topic.ID, n) {
+				h.addRestoring(name, n)
+			} else if p, ok := image.Partition(topic.ID, n); ok {
 				h.checkPartition(name, n, &p, needed)
 				racks.addPartition(name, n, &p, needed)
 			}
@@ -208,6 +210,13 @@ func (h *health) checkQuorum(q *wire.Quorum) {
 	} else {
 		h.limitLosses(voting-(len(q.Voters)/2+1), "%d of %d voters of the metadata log answer", voting, len(q.Voters))
 	}
+}
+
+// addRestoring counts a partition that has no leader because its replicas are being filled from a backup.
+func (h *health) addRestoring(topic string, number int32) {
+	h.Healthy, h.Offline = false, h.Offline+1
+	h.add(becauseOffline, "%s/%d is being restored", topic, number)
+	h.advise(becauseOffline, "\"troupe backup status\" shows how far the restore has come")
 }
 
 func (h *health) checkPartition(topic string, number int32, p *wire.Partition, needed int) {

@@ -53,7 +53,7 @@ const (
 	// parallelFills is the number of logs that a broker fills at the same time.
 	parallelFills = 8
 	// longestFillPause limits the growing pause after a failure.
-	longestFillPause = 30 * time.Second
+	longestFillPause = 10 * time.Second
 )
 
 // Fill fills the log of a replica from the backup of a restore. After a failure it tries again, so the restore goes on once an

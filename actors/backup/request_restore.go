@@ -37,6 +37,9 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 	if err != nil {
 		return wire.BegunRestore{}, refusal(err)
 	}
+	if last := image.Restore(); q.Topic == "" && last.Topic == "" && last.Backup == m.ID && !last.Runs() && last.Failure == "" {
+		return wire.BegunRestore{Number: last.Number, Backup: m.Backup, Notes: []string{"this backup has been restored already, so nothing is changed"}}, nil
+	}
 	if err := b.prepare(m, saved, &order); err != nil {
 		return wire.BegunRestore{}, refusal(err)
 	}
@@ -64,7 +67,8 @@ func (b *Backups) choose(ctx context.Context, image *metadata.Local, q wire.Rest
 	if q.Topic == "" {
 		own = "" // a whole cluster is never restored from its own backup
 	}
-	if running := image.Restore(); running.Runs() && running.URL == order.URL && running.Topic == q.Topic && q.ID == "" {
+	if running := image.Restore(); q.ID == "" && running.URL == order.URL && running.Topic == q.Topic &&
+		(running.Runs() || q.Topic == "" && running.Failure == "") {
 		q.ID = running.Backup // the operator repeats the request, and a newer backup may exist by now
 	}
 	ref, err := a.Find(ctx, q.ID, own)
@@ -104,7 +108,10 @@ func (b *Backups) prepare(m *archive.Manifest, saved *metadata.Saved, order *met
 		}
 		return err
 	}
-	saved.Topics = slices.DeleteFunc(saved.Topics, func(t metadata.SavedTopic) bool { return t.Name != order.Topic || wire.IsInternalTopic(t.Name) })
+	if wire.IsInternalTopic(order.Topic) {
+		return wire.Errorf(wire.InvalidTopic, "topic %s is internal, and is only restored with the whole cluster", order.Topic)
+	}
+	saved.Topics = slices.DeleteFunc(saved.Topics, func(t metadata.SavedTopic) bool { return t.Name != order.Topic })
 	if len(saved.Topics) == 0 {
 		return wire.Errorf(wire.ResourceNotFound,
 			"backup %s has no topic %.300q: if the topic was deleted before, name an older backup; \"troupe backup list\" shows them", m.ID, order.Topic)

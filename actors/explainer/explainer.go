@@ -197,7 +197,7 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 	report := e.Observer.Cluster(ctx)
 	rules := explain.Partition{
 		Partition: state, Topic: name, Number: number, MinISR: image.MinISR(topic.ID, number),
-		Brokers: e.Cluster().Brokers, Missing: report.Missing, Reports: report.Brokers,
+		Brokers: e.Cluster().Brokers, Missing: report.Missing, Reports: report.Brokers, Restoring: image.Unfilled(topic.ID, number),
 	}
 	// This broker's metadata is newer than the report of the cluster. But only the report has the disk problems of all brokers,
 	// because brokers send them only to the controller.

@@ -25,6 +25,7 @@ type Partition struct {
 	States    []wire.ReplicaState // of the replicas whose brokers have answered
 	Damaged   []wire.BrokerID     // replicas with damaged records
 	Refilling []wire.BrokerID     // replicas that lack records which they had confirmed, and copy the records from the leader again
+	Restoring bool                // the replicas are filling their logs from a backup
 }
 
 // Diagnose explains whether clients can use the partition, whether all replicas are in sync, and whether it is slow.
@@ -91,6 +92,11 @@ func (p *Partition) outOfSync() (ids []wire.BrokerID) {
 func (p *Partition) unavailable() wire.Finding {
 	var f wire.Finding
 	because := func(format string, args ...any) { f.Chain = append(f.Chain, fmt.Sprintf(format, args...)) }
+	if p.Restoring {
+		because("%s is being restored from a backup. It gets a leader once its replicas have all records.", partitionName(p.Topic, p.Number))
+		f.Advice, f.Command = "See how far the restore has come, and whether it needs you:", "troupe backup status"
+		return f
+	}
 	var causes []wire.BrokerID // brokers because of which clients cannot use the partition
 	switch {
 	case p.Leader == wire.NoBroker:

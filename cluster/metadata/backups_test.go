@@ -220,3 +220,20 @@ func TestRestoreCreatesInternalTopicsAfterAllOthers(t *testing.T) {
 		t.Errorf("last command has %d topics, beginning with %s; want only %s", len(last.Topics), last.Topics[0].Name, wire.ShareStateTopic)
 	}
 }
+
+func TestUsersWithBothMechanismsAreSavedAndRestored(t *testing.T) {
+	alice := someUsers()[0]
+	long := wire.ScramCredential{Salt: []byte("salt"), StoredKey: make([]byte, 64), ServerKey: make([]byte, 64), Iterations: 4096}
+	alice.Set = append(alice.Set, wire.MechanismCredential{Mechanism: wire.ScramSHA512, Credential: long})
+	want := []wire.AlterCredentials{alice, {User: "bob", Set: alice.Set}}
+	original, restored := newCluster(t, 1), newCluster(t, 1)
+	original.do(AlterCredentials{Users: want, Secret: someSecret})
+	saved, users := original.img.Local(1, nil).Save(nil)
+	restored.do(BeginRestore{Cluster: "old", Backup: "b"})
+	for _, command := range restored.img.RestoreCommands(saved, users, someSecret) {
+		restored.do(command)
+	}
+	if _, got := restored.img.Local(1, nil).Save(nil); !reflect.DeepEqual(got, want) {
+		t.Errorf("%d users are saved and %d restored, want alice and bob with both credentials", len(users), len(got))
+	}
+}

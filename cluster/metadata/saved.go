@@ -44,12 +44,14 @@ func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredenti
 		}
 	}
 	var users []wire.AlterCredentials
-	for c := range l.users.all.all() {
-		if n := len(users); n == 0 || users[n-1].User != c.user {
-			users = append(users, wire.AlterCredentials{User: c.user})
+	for _, name := range l.users.users() {
+		user := wire.AlterCredentials{User: name}
+		for _, m := range []wire.ScramMechanism{wire.ScramSHA256, wire.ScramSHA512} {
+			if credential, has := l.users.Credential(name, m); has {
+				user.Set = append(user.Set, wire.MechanismCredential{Mechanism: m, Credential: credential})
+			}
 		}
-		last := &users[len(users)-1]
-		last.Set = append(last.Set, wire.MechanismCredential{Mechanism: c.mechanism, Credential: c.credential})
+		users = append(users, user)
 	}
 	return s, users
 }

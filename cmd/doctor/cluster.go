@@ -179,7 +179,7 @@ func checkTopic(t *Topic, online []string) (findings []Finding) {
 	case t.MinISR > t.Replicas:
 		findings = append(findings, Finding{
 			Subject: name,
-			Problem: fmt.Sprintf("min.insync.replicas is %d, but there are only %d replicas, so producers with acks=all fail",
+			Problem: fmt.Sprintf("min.insync.replicas is %d, but there are only %d replicas, so acknowledged records have fewer copies than that",
 				t.MinISR, t.Replicas),
 			Mend: lower,
 		})

@@ -95,7 +95,7 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 		"open port":          {func(c *Cluster) { c.Brokers[0].Warnings = []string{"the port is open"} }, "the port is open", "troupe cluster secure", true},
 		"offline partition":  {func(c *Cluster) { c.Topics[0].Offline = []int32{4} }, "partition 4 is offline", "troupe explain partition orders 4", false},
 		"replica behind":     {func(c *Cluster) { c.Topics[0].UnderReplicated = []int32{4} }, "partition 4 has replicas", "troupe explain partition orders 4", false},
-		"MinISR > Replicas":  {func(c *Cluster) { c.Topics[0].MinISR = 4 }, "producers with acks=all fail", "min.insync.replicas=2 --topic orders", false},
+		"MinISR > Replicas":  {func(c *Cluster) { c.Topics[0].MinISR = 4 }, "have fewer copies", "min.insync.replicas=2 --topic orders", false},
 		"MinISR = Replicas":  {func(c *Cluster) { c.Topics[0].MinISR = 3 }, "the failure of one broker stops them", "min.insync.replicas=2 --topic orders", false},
 		"single replica":     {func(c *Cluster) { c.Topics[0].Replicas, c.Topics[0].MinISR = 1, 1 }, "single broker", "--brokers 1,2 --replication-factor 2", true},
 		"unfinished upgrade": {func(c *Cluster) { c.To = 4 }, "still 3 instead of 4", "troupe cluster finish-upgrade", true},

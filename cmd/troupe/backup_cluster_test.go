@@ -143,6 +143,8 @@ func TestMissingOrDamagedObjectFailsVerifyAndStopsRestore(t *testing.T) {
 	b.expect(exitFailed, name, "1 problem", "", "backup", "verify", "--url="+dir)
 	b.expect(exitFailed, "", name, "", restore...)
 	b.expect(exitFailed, name, "", "", "doctor", "--only=cluster")
+	b.expect(exitDone, "is being restored", "", "", "explain", "partition", "copy", "0")
+	b.expect(exitFailed, "copy/0 is being restored", "", "", "cluster", "health")
 	b.must("", "topic", "delete", "copy")
 	for !strings.Contains(b.must("", "backup", "status"), "failed") {
 		time.Sleep(10 * time.Millisecond)

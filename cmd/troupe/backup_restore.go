@@ -30,9 +30,9 @@ partitions that need this object stay without a leader until the object is back.
 
 func newBackupRestore(std streams, bootstrap *string) *cobra.Command {
 	var (
-		asked   client.NewRestore
-		configs []string
-		asJSON  bool
+		asked           client.NewRestore
+		topics, configs []string
+		asJSON          bool
 	)
 	cmd := &cobra.Command{
 		Use:   "restore [ID]",
@@ -47,16 +47,21 @@ func newBackupRestore(std streams, bootstrap *string) *cobra.Command {
 	jsonFlag(cmd, &asJSON)
 	set := cmd.Flags()
 	set.StringVar(&asked.URL, "url", "", "`URL` of the backups, if it is not the cluster's backup.url")
-	set.StringVar(&asked.Topic, "topic", "", "restore only the topic with this `name`")
+	set.StringArrayVar(&topics, "topic", nil, "restore only the topic with this `name`")
 	set.StringVar(&asked.As, "as", "", "new `name` of the topic")
 	set.StringArrayVar(&configs, "config", nil, "configuration of the restored topics, as `key=value`; may be repeated")
 	completeFlagWith(cmd, "topic", ofFlag(completeTopics(bootstrap, anyNumber)))
 	completeConfigs(cmd, bootstrap)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := refuseEmpty(cmd, args, "url", "topic", "as"); err != nil {
+		if err := refuseEmpty(cmd, args, "url", "as"); err != nil {
 			return err
 		}
-		if asked.As != "" && asked.Topic == "" {
+		switch asked.Topic = firstOf(topics); {
+		case len(topics) > 1:
+			return usagef("--topic is given %d times: restore one topic after the other", len(topics))
+		case len(topics) == 1 && asked.Topic == "":
+			return usagef("--topic is empty; see %s --help", cmd.CommandPath())
+		case asked.As != "" && asked.Topic == "":
 			return usagef("--as needs --topic, as in --topic orders --as orders-restored")
 		}
 		if asked.URL != "" { // a URL with a password must not leave this machine
@@ -88,12 +93,13 @@ func newBackupRestore(std streams, bootstrap *string) *cobra.Command {
 
 // restoreBackup begins a restore, writes its notes, and waits until it has ended or stopped.
 func restoreBackup(ctx context.Context, std streams, c *client.Client, asked client.NewRestore) (_ client.Restore, notes []string, _ error) {
+	before, _ := c.BackupStatus(ctx) // the next request reports an error
 	begun, err := c.BeginRestore(ctx, asked)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return client.Restore{}, nil, errors.New("interrupted; \"troupe backup status\" shows whether the restore runs")
 	case errors.Is(err, wire.TopicAlreadyExists) && asked.Topic != "":
-		return client.Restore{}, nil, explain(err, "give the restored topic another name with --as")
+		return client.Restore{}, nil, explain(err, "use --as")
 	case errors.Is(err, wire.InvalidConfig) && asked.URL == "" && strings.Contains(err.Error(), "backup.url"):
 		return client.Restore{}, nil, explain(err, "or name the place with --url")
 	case err != nil:
@@ -107,6 +113,9 @@ func restoreBackup(ctx context.Context, std streams, c *client.Client, asked cli
 	}
 	shown := startTransfer(std, "beginning the restore", pollSilence)
 	defer shown.end()
+	if before != nil && before.Restore.Number == begun.Number && before.Restore.Stopped {
+		awaitRetry(ctx, c, shown)
+	}
 	r, err := c.AwaitRestore(ctx, begun.Number, func(r client.Restore) {
 		shown.set(restoreProgress(&r))
 		if !r.Stopped { // otherwise the error of the command has the problems
@@ -117,6 +126,21 @@ func restoreBackup(ctx context.Context, std streams, c *client.Client, asked cli
 		err = fmt.Errorf("%w; the restore goes on, and %s", interruptedOr(ctx, err), statusShows)
 	}
 	return r, begun.Notes, err
+}
+
+// awaitRetry waits until a restore is no longer stopped, or until each broker must have tried again. The operator may just have
+// mended the cause.
+func awaitRetry(ctx context.Context, c *client.Client, shown *transfer) {
+	ctx, cancel := context.WithTimeout(ctx, 12*time.Second)
+	defer cancel()
+	poll := time.NewTicker(250 * time.Millisecond)
+	defer poll.Stop()
+	for range poll.C {
+		shown.set("waiting for the brokers to try again")
+		if s, err := c.BackupStatus(ctx); err != nil || !s.Restore.Stopped {
+			return
+		}
+	}
 }
 
 // restoreError returns why a restore has not succeeded, with a line for each problem. It returns nil after a success.
@@ -136,18 +160,21 @@ func restoreError(r *client.Restore) error {
 		giveUp = fmt.Sprintf("run \"troupe topic delete %s\"", cmp.Or(r.As, r.Topic))
 	}
 	return errors.Join(append(lines,
-		fmt.Errorf("the restore has stopped, and %d of %d partitions have no leader", r.PartitionsLeft, r.Partitions),
-		errors.New("to go on, put the objects back or mend the access to the store; the brokers notice it within 30 s; then repeat this command"),
+		errors.New("the restore has stopped; the partitions that it does not concern are still being restored"),
+		errors.New("to go on, put the objects back or mend the access to the store; then repeat this command"),
 		errors.New("to give up, "+giveUp),
 	)...)
 }
 
 // refuseEmpty returns an error for an argument or a flag that is given, but empty. That is usually an unset variable of a
-// script, and the default would stand for another backup, for another place, or for all topics.
+// script, and the default would stand for another backup, for another place, or for all topics. It also refuses a URL in place of an ID.
 func refuseEmpty(cmd *cobra.Command, args []string, flags ...string) error {
 	for _, arg := range args {
 		if arg == "" {
 			return usagef("the ID is empty; \"troupe backup list\" shows the backups")
+		}
+		if strings.Contains(arg, "/") {
+			return usagef("the argument must be the ID of a backup; a place needs --url")
 		}
 	}
 	for _, name := range flags {

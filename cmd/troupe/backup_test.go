@@ -122,8 +122,9 @@ func TestStoppedRestoreFailsAndSaysHowToGoOn(t *testing.T) {
 	stopped := wire.BackupStatus{Restore: wire.Restore{
 		Number: 1, Backup: "older", Topic: "t", As: "copy", Partitions: 3, PartitionsLeft: 1, Problems: []string{"1.data is missing"}, Stopped: true,
 	}}
-	s, b := serveBackups(t, stopped)
-	b.expect(exitFailed, "", "troupe: a note\ntroupe: 1.data is missing\ntroupe: the restore has stopped, and 1 of 3 partitions have no leader\n", "",
+	var none wire.BackupStatus
+	s, b := serveBackups(t, none, none, stopped, none, none, stopped) // each command asks twice before its restore begins
+	b.expect(exitFailed, "", "troupe: a note\ntroupe: 1.data is missing\ntroupe: the restore has stopped;", "",
 		"backup", "restore", "--topic=t", "--as=copy")
 	b.expect(exitFailed, `"partitions_left": 1`, `"troupe topic delete copy"`, "", "backup", "restore", "--topic=t", "--as=copy", "--config=retention.ms=1d", "--json")
 	s.mu.Lock()
@@ -132,6 +133,9 @@ func TestStoppedRestoreFailsAndSaysHowToGoOn(t *testing.T) {
 	}
 	s.mu.Unlock()
 	b.expect(exitDone, "restore stopped: topic t as copy from backup older, 2 of 3 partitions, copied 0 B\nproblem 1.data is missing\n", "", "", "backup", "status")
+
+	_, b = serveBackups(t, stopped, stopped, stopped, wire.BackupStatus{Restore: wire.Restore{Number: 1, Backup: "older", Ended: time.Now()}})
+	b.expect(exitDone, "restored", "a note", "", "backup", "restore") // the cause was mended, but the brokers had not tried again yet
 
 	_, b = serveBackups(t, wire.BackupStatus{Restore: wire.Restore{Number: 1, Ended: time.Now(), Failure: "wrong key"}})
 	b.expect(exitFailed, "", "the restore has failed: wrong key", "", "backup", "restore")

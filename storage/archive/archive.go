@@ -137,7 +137,7 @@ func (a *Archive) Find(ctx context.Context, id, preferred string) (Ref, error) {
 	}
 	switch {
 	case len(all) == 0:
-		return Ref{}, fmt.Errorf("%w is at this URL: it must be the backup.url of the cluster that has made the backups", ErrNoBackup)
+		return Ref{}, fmt.Errorf("%w is in the store: none has been made yet, or the URL is not the backup.url of the cluster that has made them", ErrNoBackup)
 	case id != "":
 		return Ref{}, fmt.Errorf("%w has the id %.100q: \"troupe backup list\" shows the ids", ErrNoBackup, id)
 	case len(newest) == 1:
