@@ -181,6 +181,7 @@ var duties = map[string]string{
 	"membership":           "sends heartbeats to the controller",
 	"forward":              "answers the requests of other brokers",
 	"producer-ids":         "allocates producer ids",
+	"backups":              "starts backups and restores while this broker is the controller",
 	"groups":               "supervises the coordinators of consumer groups",
 	"transactions":         "supervises the coordinators of transactions",
 	"shares":               "supervises the coordinators of the progress of share groups",
