@@ -1,0 +1,33 @@
+package metadata
+
+import "time"
+
+// The broker keys that say where backups are.
+const (
+	KeyBackupURL         = "backup.url"
+	KeyBackupKey         = "backup.key"
+	KeyBackupEndpoint    = "backup.s3.endpoint"
+	KeyBackupRegion      = "backup.s3.region"
+	KeyBackupCredentials = "backup.s3.credentials"
+	KeyBackupAccessKeyID = "backup.s3.access.key.id"
+	KeyBackupSecretKey   = "backup.s3.secret.access.key"
+)
+
+const (
+	keyBackupInterval  = "backup.interval.ms"
+	keyBackupRetention = "backup.retention.ms"
+	keyBackupExclude   = "backup.exclude.topics"
+)
+
+// BackupSchedule returns backup.interval.ms and backup.retention.ms. Each is 0 if it is turned off.
+func (l *Local) BackupSchedule() (interval, retention time.Duration) {
+	const longest = 100 * 365 * 24 * time.Hour // a time plus such a duration does not overflow
+	of := func(key string) time.Duration { return min(durationOrMax(max(l.Number(key), 0)), longest) }
+	return of(keyBackupInterval), of(keyBackupRetention)
+}
+
+// BackupExclusions returns the patterns in backup.exclude.topics.
+func (l *Local) BackupExclusions() []string {
+	value, _ := l.Value(keyBackupExclude)
+	return splitList(value)
+}
