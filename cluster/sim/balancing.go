@@ -3,6 +3,7 @@ package sim
 import (
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -185,7 +186,7 @@ func (b *balancer) tick() {
 	b.askForReports(img)
 	round := b.rules.Round(img, c.now())
 	b.mutateRound(img, round)
-	b.plan = round.Plan
+	b.plan, b.truth.plannedWith = round.Plan, slices.Clone(b.truth.reportTaken)
 	b.truth.checkPlan(&round.Plan)
 	b.busy = true
 	rules, delay := b.rules, w.Between(0, 5*time.Millisecond)

@@ -26,6 +26,7 @@ type balancingTruth struct {
 	downSince   map[wire.BrokerID]time.Duration // of the fenced brokers
 	lostSince   time.Duration                   // since when the image shows the failed disk; 0 if it does not
 	reportTaken []time.Duration                 // by broker: when the report was taken that the present controller has
+	plannedWith []time.Duration                 // reportTaken at the last round; newer reports can arrive before its moves begin
 
 	pinnedAt    uint64 // index of the entry in which a client has placed the topic; 0 if the topic may be free
 	pausedAt    uint64 // index of the last reassignment by a client
@@ -221,7 +222,7 @@ func (t *balancingTruth) overload(m *balance.Move, planned, after *metadata.Imag
 		return problem
 	}
 	leader := t.leaderIn(planned, m.Partition)
-	if t.grownAt > 0 && t.grownAt >= min(t.reportTaken[m.To-1], t.reportTaken[leader-1])-5*time.Second { // the plan may have used the reports before
+	if t.grownAt > 0 && t.grownAt >= min(t.plannedWith[m.To-1], t.plannedWith[leader-1]) {
 		return ""
 	}
 	t.stats.CheckedFills++
