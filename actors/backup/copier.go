@@ -113,21 +113,22 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 	if local.cancel != nil {
 		return local
 	}
-	unneeded := maps.Clone(local.holds)
+	ctx, cancel := context.WithCancel(c.backups.ctx)
+	unneeded, pace := maps.Clone(local.holds), c.backups.pacer(ctx)
 	sources := make([]archive.Source, len(q.Ranges))
 	for i, r := range q.Ranges {
 		hold := local.holds[r.TopicPartition]
 		if hold == nil {
+			cancel()
 			return nil
 		}
-		sources[i] = archive.Source{CopyRange: r, Records: hold}
+		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{hold, pace}}
 		delete(unneeded, r.TopicPartition)
 	}
 	for _, hold := range unneeded {
 		hold.Release()
 	}
-	var ctx context.Context
-	ctx, local.cancel = context.WithCancel(c.backups.ctx)
+	local.cancel = cancel
 	ref := archive.Ref{Cluster: q.ClusterID, ID: q.Backup}
 	c.backups.Sys.Go(func() { c.upload(ctx, local, ref, sources) })
 	return local

@@ -27,3 +27,14 @@ func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *storage.Hold) {
 		SavedEpoch: hold.EpochAt(q.Saved - 1), Purged: hold.Purged, Bytes: view.Log.Size(),
 	}, hold
 }
+
+// AppendedBytes returns how many bytes the replicas of this broker have appended. It can fall after topics are deleted.
+func (ps *Partitions) AppendedBytes() (sum int64) {
+	ps.appended.mu.Lock()
+	defer ps.appended.mu.Unlock()
+	for _, count := range ps.appended.topics {
+		_, bytes := count.total()
+		sum += bytes
+	}
+	return sum
+}

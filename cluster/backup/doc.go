@@ -3,6 +3,7 @@
 //
 //	cut.go        finds the moment of a backup: an end offset for every partition
 //	reuse.go      which records an earlier backup has already
+//	pace.go       how fast a broker copies
 //	schedule.go   when the next backup begins, and which ones expire
 //	exclude.go    which topics are left out
 //	room.go       whether a restored topic fits beside the others

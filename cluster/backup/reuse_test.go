@@ -110,3 +110,21 @@ func TestRestoredTopicLeavesRoomForOtherTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyIsLimitedOnlyWhileProducersWrite(t *testing.T) {
+	p, now := NewPace(100), time.Unix(1_800_000_000, 0)
+	for i, c := range []struct {
+		appended    int64
+		after, want time.Duration
+	}{
+		{100, 0, 0},
+		{300, 0, 800 * time.Millisecond},
+		{300, time.Second, time.Second},
+		{2000, time.Second, 0},
+		{2000, activeFor, 0},
+	} {
+		if now = now.Add(c.after); p.Pause(1000, c.appended, 1000, now) != c.want {
+			t.Errorf("pause %d, after %d bytes were appended in all, is not %v", i, c.appended, c.want)
+		}
+	}
+}

@@ -16,6 +16,7 @@ const (
 const (
 	keyBackupInterval  = "backup.interval.ms"
 	keyBackupRetention = "backup.retention.ms"
+	keyBackupRate      = "backup.bytes.per.second"
 	keyBackupExclude   = "backup.exclude.topics"
 )
 
@@ -31,3 +32,6 @@ func (l *Local) BackupExclusions() []string {
 	value, _ := l.Value(keyBackupExclude)
 	return splitList(value)
 }
+
+// BackupRate returns backup.bytes.per.second.
+func (l *Local) BackupRate() int64 { return l.Number(keyBackupRate) }

@@ -45,6 +45,11 @@ var brokerBackupKeys = []ConfigKey{
 		Doc: "The age at which the cluster deletes its backups, in milliseconds, or -1 to keep them. The newest backup always stays.",
 	},
 	{
+		Name: keyBackupRate, Type: wire.TypeLong, Default: "50000000", validate: between(100_000, 1<<40), Update: ClusterWide,
+		Doc: "How many bytes per second a broker copies for a backup while producers write to it, on top of what they write. " +
+			"Without producers, there is no limit. A change also applies to a running backup.",
+	},
+	{
 		Name: keyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
 		Doc: "The topics whose records backups leave out, separated by commas. In a name, * stands for any characters.",
 	},
