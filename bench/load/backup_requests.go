@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/objects"
 )
 
-// measureRequests counts the requests for two backups of partitions with one record each. The broker restarts in between, so
+// measureRequests counts the requests for two backups of partitions with one record each. The broker is killed in between, so
 // it must get all that it needs of the first backup from the store.
 func (z *backupSizes) measureRequests(ctx context.Context, b *bench) (found []figure, err error) {
 	mock := &mockS3{}
@@ -45,7 +45,8 @@ func (z *backupSizes) measureRequests(ctx context.Context, b *bench) (found []fi
 		return nil, s.explain(err)
 	}
 	for _, which := range []string{"first", "second"} {
-		if err := errors.Join(s.processes[0].Stop(), s.restartKilled(ctx)); err != nil {
+		s.processes[0].Kill()
+		if err := s.restartKilled(ctx); err != nil {
 			return nil, err
 		}
 		if err := awaitLogEnds(ctx, s.system, w); err != nil {
