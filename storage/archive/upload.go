@@ -61,7 +61,7 @@ func (a *Archive) Upload(ctx context.Context, ref Ref, sources []Source, stored 
 	defer func() {
 		cancel()
 		for _, o := range u.putting {
-			_ = <-o.put // Upload returns an earlier error
+			<-o.put //nolint:errcheck // Upload returns an earlier error
 		}
 	}()
 	var unreadable error

@@ -352,7 +352,7 @@ func (d directory) call(ctx context.Context, verb, key string, work func() error
 			err = context.Cause(ctx)
 			d.addAbandoned(1)
 			go func() {
-				_ = <-done // the caller has returned
+				<-done //nolint:errcheck // the caller has returned
 				d.addAbandoned(-1)
 			}()
 		}

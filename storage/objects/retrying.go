@@ -182,9 +182,9 @@ func (r *resumingReader) readOnce(p []byte) (n int, err error) {
 	if r.left > 0 {
 		r.left -= int64(n)
 	}
-	switch err { //nolint:errorlint // see below
+	switch err {
 	case nil:
-	case io.EOF: // a wrapped io.EOF is a broken connection, and not the end of the object
+	case io.EOF: //nolint:errorlint // a wrapped io.EOF is a broken connection, and not the end of the object
 		r.err = io.EOF
 	default:
 		r.closeBody()
