@@ -39,6 +39,7 @@ linters:
             - "**/cluster/balance/*.go"
             - "**/cluster/group/*.go"
             - "**/cluster/txn/*.go"
+            - "**/cluster/tier/*.go"
             - "!$test"
           deny:
             - {pkg: net, desc: "rules take values and return effects"}
