@@ -20,10 +20,12 @@ const (
 	keyBackupExclude   = "backup.exclude.topics"
 )
 
+// longestWait limits durations from settings, so that a time plus such a duration does not overflow.
+const longestWait = 100 * 365 * 24 * time.Hour
+
 // BackupSchedule returns backup.interval.ms and backup.retention.ms. Each is 0 if it is turned off.
 func (l *Local) BackupSchedule() (interval, retention time.Duration) {
-	const longest = 100 * 365 * 24 * time.Hour // a time plus such a duration does not overflow
-	of := func(key string) time.Duration { return min(durationOrMax(max(l.Number(key), 0)), longest) }
+	of := func(key string) time.Duration { return min(durationOrMax(max(l.Number(key), 0)), longestWait) }
 	return of(keyBackupInterval), of(keyBackupRetention)
 }
 

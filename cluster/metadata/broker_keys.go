@@ -308,7 +308,7 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	},
 }, slices.Concat(
 	brokerBackupKeys, brokerBalanceKeys, brokerDirKeys, brokerGroupKeys, brokerShareKeys, brokerTransactionKeys, brokerAccessKeys,
-	brokerListenerKeys, limitKeys, formerKeys,
+	brokerListenerKeys, brokerTierKeys, limitKeys, formerKeys,
 )...))))
 
 // validateRetention refuses 0 as a default for all topics, since every record would be deleted within seconds. A single topic can

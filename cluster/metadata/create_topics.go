@@ -112,6 +112,9 @@ func (d *creation) create(t wire.NewTopic, id wire.TopicID) (*TopicCreated, erro
 	if err := validateCompactionLags(configs, d.sources(), given); err != nil {
 		return nil, err
 	}
+	if err := d.img.validateTiering(t.Name, nil, configs, d.sources()); err != nil {
+		return nil, err
+	}
 	assignment := t.Assignment
 	if len(assignment) > 0 {
 		if t.Partitions != -1 || t.ReplicationFactor != -1 {

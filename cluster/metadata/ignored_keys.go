@@ -4,7 +4,6 @@ package metadata
 const (
 	noJava       = "Troupe cannot run Java classes"
 	removeClass  = "remove it; Troupe then does not do what the class did"
-	noRemote     = "Troupe has no remote storage"
 	kafkaPackage = "org.apache.kafka."
 	ofSecurity   = kafkaPackage + "common.security."
 )
@@ -90,12 +89,22 @@ var ignoredKeys = []IgnoredKeys{
 		Brokers: `leader.imbalance.check.interval.seconds`,
 	},
 	{
-		Reason: noRemote,
-		Brokers: `follower.fetch.last.tiered.offset.enable log.local.retention.* log.remote.copy.lag.* remote.fetch.max.wait.ms
-			remote.list.offsets.request.timeout.ms remote.log.index.* remote.log.manager.* remote.log.metadata.* remote.log.reader.*
-			remote.log.storage.manager.*`,
-		Topics: `local.retention.bytes local.retention.ms remote.copy.lag.bytes remote.copy.lag.ms remote.log.copy.disable
-			remote.log.delete.on.disable`,
+		Reason:  "tiered storage needs no plugins, and keeps both the records and their lists at remote.storage.url",
+		Brokers: `remote.log.metadata.* remote.log.storage.manager.*`,
+	},
+	{
+		Reason: "these keys tune the threads, retries and index files of Kafka's tiered storage",
+		Brokers: `remote.log.index.* remote.log.manager.*.quota.window.* remote.log.manager.expiration.thread.pool.size
+			remote.log.manager.follower.thread.pool.size remote.log.manager.task.retry.* remote.log.manager.thread.pool.size
+			remote.log.reader.max.pending.tasks`,
+	},
+	{
+		Reason:  "a fetch of uploaded records waits as long as the consumer asks for, and the download continues after the fetch",
+		Brokers: `remote.fetch.max.wait.ms`,
+	},
+	{
+		Reason:  "a new replica of a tiered partition always copies only the records that are not uploaded",
+		Brokers: `follower.fetch.last.tiered.offset.enable`,
 	},
 	{
 		Reason: "the admin port serves the metrics, for Prometheus",
@@ -198,10 +207,6 @@ var ignoredKeys = []IgnoredKeys{
 	{
 		Reason: "Troupe keeps quotas only in the cluster", Remedy: `remove it, and use "troupe quota set"`,
 		Brokers: `quota.consumer.default quota.producer.default`, Harmless: []string{maxLong},
-	},
-	{
-		Reason: noRemote, Remedy: "remove it, and make sure that the disks can hold all records",
-		Brokers: `remote.log.storage.system.enable`, Harmless: []string{"false"},
 	},
 	{
 		Reason: "Troupe has no two-phase commit with other systems", Remedy: "remove it",

@@ -42,7 +42,7 @@ func TestDecisionsNameOnlyKeysThatExist(t *testing.T) {
 func TestForeignClassesAreRefused(t *testing.T) {
 	for _, k := range brokerKeys {
 		ofClass := k.Type == wire.TypeClass || strings.HasSuffix(k.Name, ".class.name")
-		unused := strings.HasPrefix(k.Name, "remote.log.") // Kafka loads these only with remote.log.storage.system.enable
+		unused := strings.HasPrefix(k.Name, "remote.log.") // remote.storage.url replaces these plugins
 		if row, ignored := IgnoredBrokerKey(k.Name); ignored && ofClass && !unused && !row.Refuses("com.example.Plugin") {
 			t.Errorf("%s=com.example.Plugin is accepted, want it refused", k.Name)
 		}

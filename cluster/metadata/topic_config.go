@@ -20,7 +20,7 @@ type TopicConfig struct {
 	SegmentJitter      time.Duration
 	IndexIntervalBytes int
 	Delete             bool          // cleanup.policy has delete
-	Compact            bool          // cleanup.policy has compact
+	Compact            bool          // cleanup.policy has compact, and the topic is not tiered
 	MinCompactionLag   time.Duration // min.compaction.lag.ms
 	MaxCompactionLag   time.Duration // max.compaction.lag.ms
 	DeleteRetention    time.Duration // delete.retention.ms
@@ -29,9 +29,12 @@ type TopicConfig struct {
 	MinISR             int           // min.insync.replicas, which can exceed the number of replicas
 	UncleanElection    bool
 	DeadLetters        bool               // share groups can copy dead letters to the topic
+	Tiered             bool               // remote.storage.enable; see Tier
 	Limits             *wire.RecordLimits // shared by topics, so callers must not change it; never nil
 
 	internalSegment bool // SegmentBytes is from internal.segment.bytes
+	copyDisabled    bool // remote.log.copy.disable
+	tierLimits      tierLimits
 }
 
 // SegmentAgeOf returns the age at which a partition begins a new segment: SegmentAge minus a part of SegmentJitter. This part
@@ -117,6 +120,9 @@ func (d *topicDefaults) with(t *topic) TopicConfig {
 			c.set(&levels, s.Key, s.Value)
 		}
 		limits.CompressionLevel = levels.of(limits.Compression)
+		if c.Tiered { // the default of a broker can have compact
+			c.Compact, limits.Compacted = false, false
+		}
 	}
 	c.Fsync = !t.replicated
 	return c
@@ -150,6 +156,10 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.UncleanElection = yes()
 	case keyDeadLetters:
 		c.DeadLetters = yes()
+	case keyTiered:
+		c.Tiered = yes()
+	case keyCopyDisabled:
+		c.copyDisabled = yes()
 	case "max.message.bytes":
 		c.Limits.MaxBatchBytes = int(min(number(), wire.LargestBatchBytes))
 	case "max.decompressed.message.bytes":
@@ -167,8 +177,10 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	case "compression.type":
 		c.Limits.Compression = value
 	default:
-		levels.set(key, int(number()))
-		c.setTimeLimit(key, number())
+		n := number()
+		levels.set(key, int(n))
+		c.setTimeLimit(key, n)
+		c.tierLimits.set(key, n)
 	}
 }
 

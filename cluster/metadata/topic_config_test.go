@@ -86,13 +86,14 @@ func TestTopicConfigCombinesSettingsAndDefaults(t *testing.T) {
 }
 
 func TestEveryKeyWithAnEffectChangesTheTopicConfig(t *testing.T) {
-	// Keys without a second value to test: remote.storage.enable accepts only false, and durability is fixed when the
-	// topic is created. The lists of throttled replicas are no part of TopicConfig: throttles_test.go tests them.
-	without := []string{"remote.storage.enable", "durability", keyLeaderReplicas, keyFollowerReplicas}
+	// The durability is fixed when the topic is created, and remote.log.delete.on.disable only allows a change. The lists of
+	// throttled replicas are no part of TopicConfig: throttles_test.go tests them.
+	without := []string{keyDeleteOnDisable, "durability", keyLeaderReplicas, keyFollowerReplicas}
 	other := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1",
 		"compression.type": "snappy", "message.timestamp.type": "LogAppendTime", "unclean.leader.election.enable": "true",
 		"errors.deadletterqueue.group.enable": "true", "message.decompression.check.enable": "true",
+		keyTiered: "true", keyCopyDisabled: "true",
 	}
 	for _, k := range TopicKeys() {
 		if k.Effect == NoEffect || slices.Contains(without, k.Name) {

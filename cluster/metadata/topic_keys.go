@@ -63,7 +63,7 @@ var (
 // topicKeys holds every topic key, sorted by name. A key without a validate function accepts the values that Kafka accepts
 // (kafka_keys.tsv). Keys of Kafka that are not listed here also come from kafka_keys.tsv. The keys without effect
 // get their documentation from ignored_keys.go.
-var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
+var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 	{
 		Name: "cleanup.policy", Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
 		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
@@ -200,10 +200,6 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 		Doc: "How much of a log must be new since its last compaction before the log is compacted again, as a fraction between 0 and 1.",
 	},
 	{
-		Name: "remote.storage.enable", Type: wire.TypeBoolean, Default: "false", validate: validateRemoteStorage,
-		Doc: "Must be false: Troupe has no remote storage.",
-	},
-	{
 		Name: keyDeadLetters, Type: wire.TypeBoolean, Default: "false",
 		Doc: "Whether share groups can copy the records that they could not process to this topic. See errors.deadletterqueue.topic.name.",
 	},
@@ -216,16 +212,9 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, []ConfigKey{
 		Name: "follower.replication.throttled.replicas", Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
 		Doc: "The followers to which follower.replication.throttled.rate applies: * or a list of partition:broker.",
 	},
-}))
+}, topicTierKeys...)))
 
 var validateDurability = oneOf("fsync", "replicated")
-
-func validateRemoteStorage(value string) error {
-	if v, _ := parseBool(value); v {
-		return errors.New("remote storage is not available")
-	}
-	return nil
-}
 
 // validateThrottledReplicas accepts * or a list of partition:broker.
 func validateThrottledReplicas(value string) error {

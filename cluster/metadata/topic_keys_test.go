@@ -73,7 +73,7 @@ func TestValidateTopicConfig(t *testing.T) {
 		{"unclean.leader.election.enable", "yes", "true or false"},
 		{"durability", "replicated", ""},
 		{"durability", "none", "one of fsync, replicated"},
-		{"remote.storage.enable", "true", "not available"},
+		{"remote.storage.enable", "yes", "true or false"},
 		{"leader.replication.throttled.replicas", "*", ""},
 		{"leader.replication.throttled.replicas", "0:1,10:2", ""},
 		{"leader.replication.throttled.replicas", "0:1,2", "list of partition:broker"},
