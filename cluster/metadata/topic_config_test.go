@@ -58,7 +58,8 @@ func TestTopicConfigCombinesSettingsAndDefaults(t *testing.T) {
 	want := TopicConfig{
 		RetentionAge: 168 * time.Hour, RetentionBytes: -1, SegmentBytes: 1 << 30, SegmentAge: 168 * time.Hour,
 		IndexIntervalBytes: 4096, Fsync: true, MinISR: 1,
-		Delete: true, MaxCompactionLag: math.MaxInt64, DeleteRetention: 24 * time.Hour, MinDirtyRatio: 0.5,
+		tierLimits: tierLimits{localMillis: asTotal, localBytes: asTotal, lagBytes: asLocal},
+		Delete:     true, MaxCompactionLag: math.MaxInt64, DeleteRetention: 24 * time.Hour, MinDirtyRatio: 0.5,
 	}
 	if got != want {
 		t.Errorf("configuration of a topic without settings = %+v, want %+v", got, want)

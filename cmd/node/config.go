@@ -124,7 +124,7 @@ type Config struct {
 	scramUsers  []account       // created together with the cluster
 	inImage     bool            // see markImage
 
-	backupSecrets map[string]wire.Secret // by key; Static has "hidden" instead
+	storeSecrets map[string]wire.Secret // by key; Static has "hidden" instead
 }
 
 // TLSFiles are PEM files with which brokers authenticate to each other. All are "" without TLS.

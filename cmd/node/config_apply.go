@@ -39,7 +39,7 @@ func newConfig(settings map[string]Setting, r reader) (Config, error) {
 	if config.AdminSecurity.TLS, err = r.adminTLS(settings); err != nil {
 		problems = append(problems, err)
 	}
-	if err = config.readBackups(settings); err != nil {
+	if err = config.readStores(settings); err != nil {
 		problems = append(problems, err)
 	}
 	if len(problems) > 0 {

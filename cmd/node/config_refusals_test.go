@@ -49,7 +49,7 @@ func TestSettingsAreHarmlessOrObjectedToByName(t *testing.T) {
 		"group.share.assignors=simple,com.example.A":         {"refused", java},
 		"delegation.token.secret.key=hunter2":                {"refused", "no delegation tokens"},
 		"log.cleaner.enable=false":                           {"refused", "always compacts"},
-		"remote.log.storage.system.enable=true":              {"refused", "no remote storage"},
+		"remote.log.storage.system.enable=true":              {"refused", "set remote.storage.url"},
 		"log.message.timestamp.difference.max.ms=1000":       {"refused", "log.message.timestamp.before.max.ms"},
 		"quota.producer.default=1000":                        {"refused", "troupe quota set"},
 		"zookeeper.metadata.migration.enable=true":           {"refused", "MirrorMaker"},

@@ -29,7 +29,24 @@ func TestSecretsOfBackupsComeFromEverySourceAndStayHidden(t *testing.T) {
 	}
 }
 
-func TestWrongPlaceOfBackupsStopsStartWithoutShowingSecret(t *testing.T) {
+func TestPlaceOfTiersTurnsTieringOnAndHidesItsSecret(t *testing.T) {
+	config := load(t, Sources{
+		File:    writeConfig(t, "server.properties", "remote.storage.url=S3://bucket/prefix/\nremote.storage.s3.access.key.id=id"),
+		Environ: []string{"TROUPE_REMOTE_STORAGE_S3_SECRET_ACCESS_KEY=hunter2"},
+	})
+	for key, want := range map[string]string{
+		"remote.storage.url": "s3://bucket/prefix", "remote.storage.s3.secret.access.key": "hunter2", "remote.log.storage.system.enable": "true",
+	} {
+		if got := config.staticWithSecrets()[key]; got != want {
+			t.Errorf("%s for the actors = %q, want %q", key, got, want)
+		}
+	}
+	if shown := fmt.Sprintf("%+v", config); strings.Contains(shown, "hunter2") || len(config.Objections) > 0 {
+		t.Errorf("configuration = %s, want no secret and no objection in it", shown)
+	}
+}
+
+func TestWrongPlaceOfStoreStopsStartWithoutShowingSecret(t *testing.T) {
 	for settings, want := range map[string]string{
 		"backup.url=backups":                            "server.properties:1: backup.url: the URL has no scheme",
 		"backup.url=file://backups":                     "three slashes",
@@ -38,6 +55,13 @@ func TestWrongPlaceOfBackupsStopsStartWithoutShowingSecret(t *testing.T) {
 		"backup.s3.endpoint=https://id:hunter2@storage": "must not have a user or a password",
 		"backup.s3.credentials=role":                    "static",
 		"backup.key=hunter2":                            "at least 16 characters",
+
+		"remote.storage.url=tiers":                              "server.properties:1: remote.storage.url: the URL has no scheme",
+		"remote.storage.s3.endpoint=https://id:hunter2@storage": "remote.storage.s3.endpoint: ",
+		"remote.storage.s3.credentials=role":                    "static",
+
+		"remote.storage.url=s3://bucket\nbackup.s3.access.key.id=id\nbackup.s3.secret.access.key=hunter2": "has no credentials",
+		"remote.storage.url=s3://bucket\nremote.log.storage.system.enable=FALSE":                          "remove one of the two",
 	} {
 		_, err := LoadConfig(Sources{File: writeConfig(t, "server.properties", settings)})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
