@@ -35,7 +35,8 @@ type BrowsedPartition struct {
 	LogStartOffset   Offset
 	HighWatermark    Offset
 	LastStableOffset Offset
-	Bytes            int64 // size of the leader's log
+	Bytes            int64       // size of the leader's log
+	Tier             *TierStatus // nil unless the topic is tiered
 
 	// From and Before are the part of the range that was read. This part ends early if the answer has reached Limit, or if the
 	// leader has read for too long.

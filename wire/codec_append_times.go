@@ -26,6 +26,7 @@ type AppendTime struct {
 	LogStartOffset Offset
 	HighWatermark  Offset
 	Leader         LeaderHint
+	Tier           *TierStatus // nil unless the topic is tiered
 }
 
 func (m *AppendTimesRequest) fields(c *codec) { list(c, &m.Partitions) }
@@ -44,4 +45,5 @@ func (p *AppendTime) fields(c *codec) {
 	c.millis(&p.Age)
 	number(c, &p.LogStartOffset, &p.HighWatermark)
 	c.leader(p.Err, &p.Leader)
+	addedStruct(c, &p.Tier)
 }

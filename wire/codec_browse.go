@@ -26,6 +26,7 @@ func (m *BrowsedPartition) fields(c *codec) {
 	number(c, &m.Bytes)
 	number(c, &m.From, &m.Before)
 	listOrNil(c, &m.Records)
+	addedStruct(c, &m.Tier)
 }
 
 func (m *BrowsedRecord) fields(c *codec) {

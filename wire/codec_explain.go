@@ -44,4 +44,5 @@ func (m *ReplicaState) fields(c *codec) {
 	c.failure(&m.Problem)
 	number(c, &m.Sync)
 	numbers(c, &m.Unlinked, &m.Congested)
+	addedStruct(c, &m.Tier)
 }

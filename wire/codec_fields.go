@@ -225,3 +225,13 @@ func nullable[T any](c *codec, l *[]T, write func(*codec, ...*[]T)) {
 		*l = nil
 	}
 }
+
+// addedStruct is for a pointer to a struct that may be nil, and that older versions do not send.
+func addedStruct[T any, P listed[T]](c *codec, v **T) {
+	if c.more() && c.present(*v != nil) {
+		if c.reads() {
+			*v = new(T)
+		}
+		c.message(P(*v))
+	}
+}

@@ -85,6 +85,7 @@ func (m *TopicReport) fields(c *codec) {
 	if c.more() {
 		listOrNil(c, &m.Ends)
 	}
+	addedStruct(c, &m.Tier)
 }
 
 func (m *PartitionOffset) fields(c *codec) {
@@ -102,12 +103,7 @@ func (m *GroupReport) fields(c *codec) {
 	if c.more() {
 		listOrNil(c, &m.Rebalances)
 	}
-	if c.more() && c.present(m.Share != nil) {
-		if c.reads() {
-			m.Share = new(ShareTotals)
-		}
-		c.message(m.Share)
-	}
+	addedStruct(c, &m.Share)
 }
 
 func (m *CommittedTopic) fields(c *codec) {
@@ -119,6 +115,9 @@ func (m *ClusterReportRequest) fields(c *codec) {
 	length(c, &m.Topics, &m.Groups)
 	if c.more() {
 		length(c, &m.Events)
+	}
+	if c.more() {
+		c.bool(&m.Probe)
 	}
 }
 
@@ -141,6 +140,9 @@ func (m *ClusterReport) fields(c *codec) {
 	}
 	if c.more() {
 		listOrNil(c, &m.Events)
+	}
+	if c.more() {
+		listOrNil(c, &m.Probes)
 	}
 }
 

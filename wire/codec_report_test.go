@@ -36,7 +36,7 @@ func reportSamples() map[string]Message {
 		"size report": &SizeReport{Index: 1 << 40, Dirs: []DirSizes{{
 			ID: "a", Path: "/data", Disk: 1, Size: 1 << 40, Free: 1 << 39, Cordoned: true, Logs: []LogSize{{TopicPartition{TopicID{7}, 1}, 1 << 33}},
 		}}, Moves: []LogMove{{TopicPartition: TopicPartition{TopicID{7}, 1}, To: "b", Rate: 1 << 20, Copied: 1 << 30}}},
-		"cluster report request": &ClusterReportRequest{Topics: 50, Groups: 20, Events: 10},
+		"cluster report request": &ClusterReportRequest{Topics: 50, Groups: 20, Events: 10, Probe: true},
 		"cluster report": &ClusterReport{
 			Cluster: ClusterDescription{ClusterID: "c", Brokers: []ClusterBroker{}, Quorum: Quorum{Leader: 1}},
 			Health:  ClusterHealth{Healthy: true, Advice: "wait"}, Brokers: []BrokerReport{broker}, Missing: []MissingReport{{Broker: 3, Reason: "it is fenced"}},
@@ -44,7 +44,7 @@ func reportSamples() map[string]Message {
 			Groups: []GroupReport{{Group: "g", State: GroupStable, Members: 2, Lag: 100, LagTime: time.Minute}}, GroupsLeftOut: 5,
 			Moves: []Move{{Topic: "a", Partition: 1, Adding: []BrokerID{3}, Removing: []BrokerID{1}, Copied: 1 << 20, Size: 1 << 30}}, MovesLeftOut: 6,
 			Held: []HeldPartition{{Topic: "a", Partition: 2, For: time.Minute}}, Troubled: []TroubledPartition{{Topic: "a", Partition: 1, Offline: true}}, TroubledLeftOut: 7,
-			Events: []Event{lost},
+			Events: []Event{lost}, Probes: []StoreProbe{{Broker: 2, URL: "s3://old", Failed: ProbeDelete, Problem: "refused", Sees: []BrokerID{1, 2}}},
 		},
 	}
 }

@@ -139,15 +139,17 @@ func TestFieldsOfNewerVersionAreSkipped(t *testing.T) {
 	nested := append(bytes.Repeat([]byte{0x91}, 100_000), 0xc0) // 100,000 nested arrays, for one message; the others get 100
 	for name, m := range samples() {
 		whole := AppendMessage(nil, m)
-		if whole[0]&0xf0 != 0x90 {
-			t.Fatalf("%s: first byte = %#x, want an array of at most 15 fields", name, whole[0])
-		}
-		head := []byte{whole[0] + 1}
-		if whole[0] == 0x9f { // an array of 16 fields has its length in two bytes
+		head, fields := []byte{whole[0] + 1}, whole[1:]
+		switch {
+		case whole[0] == 0x9f: // an array of 16 fields or more has its length in two bytes
 			head = []byte{0xdc, 0, 16}
+		case whole[0] == 0xdc:
+			head, fields = []byte{0xdc, 0, whole[2] + 1}, whole[3:]
+		case whole[0]&0xf0 != 0x90:
+			t.Fatalf("%s: first byte = %#x, want an array", name, whole[0])
 		}
 		for _, field := range [][]byte{{0xc0}, {0xa3, 'n', 'e', 'w'}, {0x81, 0x01, 0x02}, {0xcb, 1, 2, 3, 4, 5, 6, 7, 8}, {0xd6, 5, 1, 2, 3, 4}, {0xc4, 2, 0, 0}, nested} {
-			longer := slices.Concat(head, whole[1:], field)
+			longer := slices.Concat(head, fields, field)
 			got := blank(m)
 			if err := Parse(longer, got); err != nil || !reflect.DeepEqual(got, m) {
 				t.Errorf("%s with the additional field % .8x = %+v, %v; want %+v", name, field, got, err, m)

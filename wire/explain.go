@@ -84,6 +84,7 @@ type ReplicaState struct {
 	Sync      time.Duration // mean time of an fsync
 	Unlinked  []BrokerID    // brokers of other replicas to which this broker has no connection
 	Congested []BrokerID    // brokers of other replicas for which the send queue of this broker is at least half full
+	Tier      *TierStatus   // nil unless the topic is tiered, and this broker is its leader
 }
 
 // DiskState is the state of the disk of a log directory.
@@ -130,6 +131,8 @@ type PartitionProgress struct {
 	Arrives float64
 	Reads   float64 // records that the group reads per second at present, according to its commits
 
+	StoreFails bool // the next record is only in the store of tiered topics, and the leader's downloads fail
+
 	Cause LagCause
 }
 
@@ -149,6 +152,7 @@ const (
 	LagRebalancing     LagCause = "rebalance"          // the members do not read while the group distributes the partitions
 	LagNotAssigned     LagCause = "not assigned"       // the members have not subscribed to the topic
 	LagOpenTransaction LagCause = "open transaction"   // read_committed consumers wait for the end of the transaction
+	LagStore           LagCause = "store fails"        // the leader cannot download the records of a tiered topic
 	LagStalled         LagCause = "stalled member"     // the owner has a session, but has not committed for a long time
 	LagRareCommits     LagCause = "rare commits"       // the group reads everything, but rarely commits
 	LagNeverCommitted  LagCause = "nothing committed"  // the group has never committed an offset for the partition

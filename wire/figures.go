@@ -24,6 +24,7 @@ type Figures struct {
 	Groups        []GroupFigures // groups that this broker coordinates; up to five seconds old
 	GroupsLeftOut int            // groups that are missing because there are more than MaxReportedGroups
 	Disks         []Disk
+	Tiers         *TierFigures // nil if this broker has no remote.storage.url
 }
 
 // PartitionFigures describes a partition.
@@ -41,6 +42,8 @@ type PartitionFigures struct {
 	Known                                    bool
 	Start, HighWatermark, LastStable, LogEnd Offset
 	Bytes                                    int64 // size of the log
+
+	Tier *TierStatus // nil unless the topic is tiered
 }
 
 // TopicFigures counts the traffic of a topic on this broker, since the start of its process.

@@ -65,6 +65,8 @@ const (
 	KindCutPartitions    Kind = 104
 	KindCopyRecords      Kind = 105
 	KindBackupProgress   Kind = 106
+
+	KindProbeStore Kind = 107 // only within a Forward
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader

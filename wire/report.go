@@ -129,13 +129,15 @@ type TopicReport struct {
 	Name       string
 	Partitions int
 	Records    int64   // records that consumers can read: from the log start offset to the high watermark
-	Bytes      int64   // size of the leaders' logs
+	Bytes      int64   // size of the leaders' logs on disk
 	Traffic    Traffic // during the last interval
 
 	// Only a ClusterReport has these numbers of partitions.
 	Offline, UnderReplicated int
 
 	Ends []PartitionOffset // only in a BrokerReport: the high watermarks
+
+	Tier *TierTotals // nil unless the topic is tiered
 }
 
 // BusiestFirst compares topics, to sort them by traffic and then by size, the largest first.
@@ -228,7 +230,10 @@ func lastSample(history []Sample) Sample {
 }
 
 // ClusterReportRequest asks for a ClusterReport with at most the given numbers of topics, groups and events.
-type ClusterReportRequest struct{ Topics, Groups, Events int }
+type ClusterReportRequest struct {
+	Topics, Groups, Events int
+	Probe                  bool // every broker tests the store of tiered topics
+}
 
 // ClusterReport combines the reports of all brokers.
 type ClusterReport struct {
@@ -253,6 +258,7 @@ type ClusterReport struct {
 
 	Placed []PlacedPartitions // sorted by broker; not sent to clients
 	Events []Event            // the latest one first; at most MaxEvents
+	Probes []StoreProbe       // sorted by broker; only for ClusterReportRequest.Probe
 }
 
 // Top returns a copy of the report with the topics that have the most traffic, and the groups that lag the most. It counts the others

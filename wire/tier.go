@@ -10,6 +10,7 @@ type TierStatus struct {
 
 	// Only the leader knows the fields below.
 	LocalStart     Offset
+	LocalBytes     int64         // size of the log on the leader's disk
 	PendingBytes   int64         // size of the records on disk that are not uploaded
 	LagBytes       int64         // size of those among them that should be uploaded by now
 	LagSegments    int64         // number of segments with such records
@@ -18,6 +19,7 @@ type TierStatus struct {
 	GarbageObjects int64
 	Stall          TierStall
 	Problem        string // the error that causes the stall, or ""
+	FetchProblem   string // the error of the last download, or "" if it has succeeded
 }
 
 // TierStall is the reason why a leader does not upload.
