@@ -40,11 +40,21 @@ func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found
 		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), cmp.Compare(b.Epoch, a.Epoch))
 	})
 	if intact && !h.Doubted {
+		if !outdated {
+			return Proposal{}, false, nil
+		}
 		manifests = slices.DeleteFunc(manifests, func(n Name) bool { return n != h.Manifest })
 	}
 	best, err := h.newest(manifests, exists, &found)
-	if err != nil || best.Empty() {
-		return p, h.Doubted || outdated, err
+	if err != nil {
+		return Proposal{}, false, err
+	}
+	if best.Empty() {
+		// A lost head has deleted all records. But a store without any object may be the wrong store, so the head stays.
+		if h.Doubted && len(found.Objects) > 0 {
+			p.Next.moveStart(h.End)
+		}
+		return p, h.Doubted || outdated, nil
 	}
 	if !h.Doubted && best.End > localStart {
 		best.End, best.LastEpoch = localStart, wire.NoEpoch
@@ -67,28 +77,36 @@ func (h *Head) newest(manifests []Name, exists map[Name]bool, found *Found) (bes
 		if err != nil {
 			return Head{}, err
 		}
-		present := func(e Entry) bool { return exists[e.Object] || e.Object.Tier != name.Tier }
-		end := sum(m.Entries).To
-		last, err := m.first(max(end-1, h.Start), end, found.Pages, present)
+		present := func(object Name) bool { return exists[object] || object.Tier != name.Tier }
+		start, end, err := m.complete(h.Start, found.Pages, present)
 		if err != nil {
 			return Head{}, err
 		}
-		if last.To <= best.End {
-			continue
+		if start < end && end > best.End {
+			best = Head{Manifest: name, Start: start, End: end, LastEpoch: m.EpochAt(end - 1)}
 		}
-		first, err := m.first(h.Start, end, found.Pages, present) // retention has deleted the chunks before it
-		if err != nil {
-			return Head{}, err
-		}
-		best = Head{Manifest: name, Start: first.From, End: end, LastEpoch: m.EpochAt(end - 1)}
 	}
 	return best, nil
 }
 
-// first returns the first result of Chunks, or the zero Entry.
-func (m *Manifest) first(from, to wire.Offset, pages Pages, wanted func(Entry) bool) (Entry, error) {
-	for chunk, err := range m.Chunks(from, to, pages, wanted) {
-		return chunk, err
+// complete returns the offsets after the last missing object, from an offset on. The sweeper deletes expired objects in
+// any order, so the objects before a missing one have expired too.
+func (m *Manifest) complete(from wire.Offset, pages Pages, present func(Name) bool) (start, end wire.Offset, err error) {
+	all := sum(m.Entries)
+	start = max(from, all.From)
+	if len(m.Epochs) > 0 { // the first entry may begin with deleted records, whose epochs are gone
+		start = max(start, m.Epochs[0].Start)
 	}
-	return Entry{}, nil
+	exists := func(e Entry) bool {
+		if !present(e.Object) {
+			start = e.To
+		}
+		return start < e.To
+	}
+	for _, err := range m.Chunks(start, all.To, pages, exists) {
+		if err != nil {
+			return 0, 0, err
+		}
+	}
+	return start, all.To, nil
 }

@@ -33,6 +33,6 @@ func (m *Manifest) Garbage(h *Head, epoch wire.LeaderEpoch, listed []Name, pages
 	}
 	return slices.DeleteFunc(slices.Clone(listed), func(n Name) bool {
 		mayBeAccepted := n.Sequence > h.Sequence && n.Epoch >= epoch
-		return needed[n] || mayBeAccepted || h.Doubted || h.Outdated(n, epoch)
+		return needed[n] || mayBeAccepted || n.Tier != h.ID || h.Doubted || h.Outdated(n, epoch)
 	}), nil
 }
