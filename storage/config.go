@@ -25,6 +25,10 @@ type LogConfig struct {
 	DeleteRetention  time.Duration // delete.retention.ms
 	MinDirtyRatio    float64       // min.cleanable.dirty.ratio
 
+	// Tiered means that retention removes segments, also without Delete, but only below TierEnd.
+	Tiered  bool
+	TierEnd wire.Offset
+
 	// With Fsync (durability=fsync), each append calls RequestSync. Without it, the directory's background goroutine (the
 	// keeper) requests a sync once in every CheckpointInterval.
 	Fsync bool

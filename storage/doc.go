@@ -61,7 +61,7 @@
 // Begin with log.go, append.go and roll.go, which begins new segments; then read.go, syncer.go, recover.go and keeper.go.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
-// move.go moves a log to another directory. hold.go keeps records for a backup.
+// move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.
 // The WAL (wal.go) is independent of these files. FS (fs.go) is the interface to the disk. For tests, package crashfs
 // simulates power cuts, and package faultfs makes calls fail.
 package storage

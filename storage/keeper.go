@@ -252,7 +252,7 @@ func (l *Log) saveForRecovery() error {
 	return l.saveEpochs()
 }
 
-// writeSnapshot writes a producer snapshot. The file is not synced, since its checksum reveals an incomplete write. If
+// writeSnapshot writes a producer snapshot. The file is usually not synced, since its checksum reveals an incomplete write. If
 // the index of aborted transactions cannot be saved, writeSnapshot writes nothing, so that recovery reads the
 // transactions from the batches.
 func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) error {
@@ -264,7 +264,8 @@ func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) 
 	} else if err != nil {
 		return err
 	}
-	if err := writeFileAtomically(l.dir.fsys, l.file(offset, snapshotSuffix), encodeProducers(producers), notDurably); err != nil {
+	synced := l.config.Load().Tiered // the last batch of an active producer may soon be only in the store
+	if err := writeFileAtomically(l.dir.fsys, l.file(offset, snapshotSuffix), encodeProducers(producers), synced); err != nil {
 		return err
 	}
 	l.mu.Lock()

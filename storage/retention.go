@@ -120,34 +120,34 @@ func (l *Log) RetentionDue(now time.Time, highWatermark wire.Offset) bool {
 // countDue returns how many of the oldest segments exceed the topic's retention. It may have to read their headers, which
 // takes long. So RetentionDue counts them all, and the appender need not wait in ApplyRetention.
 func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err error) {
-	if l.isHeld() {
+	cfg := l.config.Load()
+	if cfg.Tiered {
+		highWatermark = min(highWatermark, cfg.TierEnd)
+	}
+	if !cfg.Delete && !cfg.Tiered || l.isHeld() {
 		return 0, nil
 	}
-	for size := l.Size(); ; n++ {
-		segmentSize, due, err := l.exceedsRetention(n, size, now, highWatermark)
-		if err != nil || !due {
-			return n, err
-		}
-		size -= segmentSize
-	}
+	n, _, err = l.countExpired(cfg, now, highWatermark)
+	return n, err
 }
 
-// exceedsRetention returns the size of the i-th segment, and whether the topic's retention requires its removal. logSize is
-// the size of the log without the older segments.
-func (l *Log) exceedsRetention(i int, logSize int64, now time.Time, highWatermark wire.Offset) (size int64, due bool, err error) {
-	s, size, next, ok := l.segmentAt(i)
-	cfg := l.config.Load()
-	hasRecords, committed := ok && size != 0, next <= highWatermark
-	switch {
-	case !hasRecords || !committed || !cfg.Delete:
-		return size, false, nil
-	case next <= l.StartOffset() && s != l.activeSegment(): // a Hold has kept the segment
-		return size, true, nil
-	case cfg.RetentionBytes >= 0 && logSize-size >= cfg.RetentionBytes:
-		return size, true, nil
+// countExpired returns how many of the oldest segments below an offset exceed a retention, and where they end.
+func (l *Log) countExpired(cfg *LogConfig, now time.Time, below wire.Offset) (n int, end wire.Offset, err error) {
+	for rest := l.Size(); ; n++ {
+		s, size, next, ok := l.segmentAt(n)
+		if !ok || size == 0 || next > below {
+			return n, end, nil
+		}
+		rest -= size
+		wasHeld := next <= l.StartOffset() && s != l.activeSegment()
+		tooLarge := cfg.RetentionBytes >= 0 && rest >= cfg.RetentionBytes
+		if !wasHeld && !tooLarge {
+			if tooOld, err := l.expired(s, cfg, now); err != nil || !tooOld {
+				return n, end, err
+			}
+		}
+		end = next
 	}
-	due, err = l.expired(s, cfg, now)
-	return size, due, err
 }
 
 // expired returns whether all records of a segment are older than retention.ms.

@@ -23,8 +23,9 @@ import (
 
 // truncateRequest holds the arguments of RequestTruncate.
 type truncateRequest struct {
-	to    wire.Offset
-	reset bool
+	to        wire.Offset
+	reset     bool
+	producers string // see RequestReset
 }
 
 // RequestTruncate makes the syncer remove all batches that have a record at or above an offset. If reset is true, the log
@@ -32,10 +33,14 @@ type truncateRequest struct {
 // are refused, and RequestSync does nothing. LogConfig.Truncated then receives the outcome. Producer snapshots above the
 // new end are removed too. So a later call of RecoverProducers restores the state of the producers at the new end.
 func (l *Log) RequestTruncate(to wire.Offset, reset bool) {
+	l.requestTruncate(&truncateRequest{to: max(to, 0), reset: reset})
+}
+
+func (l *Log) requestTruncate(request *truncateRequest) {
 	l.requested = -1
 	l.truncating.Store(true)
 	l.mu.Lock()
-	l.truncateRequest = &truncateRequest{max(to, 0), reset}
+	l.truncateRequest = request
 	l.mu.Unlock()
 	l.dir.syncer.request(l)
 }
@@ -137,6 +142,9 @@ func (t *truncation) plan() error {
 	}
 	if t.keep > 0 {
 		return nil
+	}
+	if err := t.planProducers(); err != nil {
+		return err
 	}
 	f, err := l.dir.fsys.OpenFile(t.firstFile()+tmpSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {

@@ -169,6 +169,9 @@ func (t *truncation) removeFiles() error {
 		err = l.saveEpochs() // without batches, recovery could not notice that the old epochs are invalid
 	}
 	if err == nil {
+		err = t.installProducers()
+	}
+	if err == nil {
 		err = l.dir.fsys.Rename(t.firstFile()+tmpSuffix, t.firstFile())
 	}
 	if err == nil {

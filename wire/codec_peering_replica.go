@@ -32,6 +32,9 @@ func (m *Truncate) fields(c *codec) {
 	if c.more() {
 		c.bool(&m.Refill)
 	}
+	if c.more() && (c.reads() || m.Producers != "") {
+		text(c, &m.Producers)
+	}
 }
 
 func (m *Append) fields(c *codec)   { c.byHand(9, m) }

@@ -68,8 +68,9 @@ const (
 	LatestTimestamp        int64 = -1 // the high watermark; with ReadCommitted, the last stable offset
 	EarliestTimestamp      int64 = -2 // the log start offset
 	MaxTimestamp           int64 = -3 // the record with the largest timestamp (KIP-734)
-	EarliestLocalTimestamp int64 = -4 // the log start offset, since there is no tiered storage (KIP-405)
-	LatestTieredTimestamp  int64 = -5 // no offset, since there is no tiered storage (KIP-1005)
+	EarliestLocalTimestamp int64 = -4 // the first offset on the leader's disk (KIP-405)
+	LatestTieredTimestamp  int64 = -5 // the last offset in tiered storage, or none (KIP-1005)
+	PendingUploadTimestamp int64 = -6 // the first offset that is not in tiered storage; none without tiering (KIP-1023)
 )
 
 // ProducerID identifies an idempotent producer.

@@ -117,6 +117,9 @@ type Truncate struct {
 	// Refill means that compaction has removed tombstones or markers which the follower lacks, so the follower must copy the
 	// whole log again. Reset and Unclean are set too, so that followers of older versions obey.
 	Refill bool
+	// Producers is the state of the producers at To, in the format of a snapshot file. Only a Reset in a tiered partition
+	// has it, since the follower skips records that still exist.
+	Producers string
 }
 
 // Append carries record batches from the leader to a follower, byte for byte as in the leader's log. Without batches, it only

@@ -94,6 +94,7 @@ type Fetched struct {
 	Leader           LeaderHint
 	Preferred        *BrokerID // follower in the client's rack, from which the client should fetch instead (KIP-392)
 	FromFollower     bool      // a follower answered; its high watermark and the other offsets may be lower than the leader's
+	Pending          *Pending  // download that the records wait for, or nil; no protocol has this field
 }
 
 // FailedFetch returns the answer for a partition that cannot be read.

@@ -129,6 +129,7 @@ func (r *TopicDeleted) apply(d *draft) error {
 	d.reassigning = d.reassigning.without(atNumber(t.number))
 	d.partitions -= int(t.partitions)
 	d.dropBalancing(t.number)
+	d.dropTiers(t)
 	d.dropReports(func(rep report) bool { return rep.Topic == t.number })
 	for _, id := range t.hosts() {
 		b := *d.broker(id)
@@ -193,6 +194,9 @@ func (r *ConfigChanged) apply(d *draft) error {
 		}
 		t := *old
 		t.configs = changedSettings(t.configs, r.Set, r.Unset)
+		if !t.tiered() {
+			d.dropTiers(old)
+		}
 		d.setTopic(&t)
 		return nil
 	case wire.ConfigBroker:

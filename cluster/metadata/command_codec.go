@@ -58,6 +58,9 @@ const (
 	CommandRestoreSettings       CommandKind = 39
 	CommandRestoreTopics         CommandKind = 40
 	CommandEndRestore            CommandKind = 41
+	CommandAdvanceTier           CommandKind = 42
+	CommandTrimTier              CommandKind = 43
+	CommandForgetTiers           CommandKind = 44
 )
 
 // Limits of commands and replies, in bytes.
@@ -120,6 +123,9 @@ var commandCodecs = [256]struct {
 	CommandRestoreSettings:       {command[RestoreSettings], errorReply},
 	CommandRestoreTopics:         {command[RestoreTopics], errorReply},
 	CommandEndRestore:            {command[EndRestore], errorReply},
+	CommandAdvanceTier:           {command[AdvanceTier], errorReply},
+	CommandTrimTier:              {command[TrimTier], errorReply},
+	CommandForgetTiers:           {command[ForgetTiers], errorReply},
 }
 
 // command writes or reads commands of type T.

@@ -16,7 +16,8 @@ type Delta struct {
 	// Configs has the brokers whose settings changed. An empty name stands for the settings that apply to all brokers. Each
 	// change can affect every topic, because topics inherit these settings.
 	Configs []wire.ConfigResource
-	ACLs    bool // whether ACLs were added or removed
+	ACLs    bool                  // whether ACLs were added or removed
+	Tiers   []wire.TopicPartition // partitions whose tiers have another head
 }
 
 // TopicDelta lists the differences of one topic.
@@ -49,7 +50,7 @@ func (d Delta) UncleanElections(before, after *Image) (elections int64) {
 // Diff returns the differences between two images. It skips the parts whose memory both images share, so its cost depends mainly on the
 // number of differences. Compared with the empty image of NewImage, every topic, broker and configuration is a difference.
 func Diff(old, next *Image) Delta {
-	d := Delta{Index: next.index, ACLs: !old.acls.Equal(next.acls)}
+	d := Delta{Index: next.index, ACLs: !old.acls.Equal(next.acls), Tiers: diffTiers(old, next)}
 	diffSorted(old.topics, next.topics,
 		func(a, b *topic) int { return cmp.Compare(a.number, b.number) },
 		func(before, after *topic) {

@@ -48,6 +48,7 @@ type Image struct {
 	balancing balancing
 	backups   Backups
 	restore   Restore
+	tiers     tiers
 
 	acls   *access.Rules
 	quotas *quota.Limits

@@ -120,6 +120,8 @@ var newRecords = [256]func() Record{
 	KindDrainThrottled:       newRecord[DrainThrottled],
 	KindBackupsChanged:       newRecord[BackupsChanged],
 	KindRestoreChanged:       newRecord[RestoreChanged],
+	KindTierChanged:          newRecord[TierChanged],
+	KindTiersForgotten:       newRecord[TiersForgotten],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

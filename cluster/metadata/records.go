@@ -42,6 +42,8 @@ const (
 	KindDrainThrottled       Kind = 23
 	KindBackupsChanged       Kind = 24
 	KindRestoreChanged       Kind = 25
+	KindTierChanged          Kind = 26
+	KindTiersForgotten       Kind = 27
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48

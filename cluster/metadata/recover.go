@@ -38,6 +38,7 @@ func (r *ClusterRecovered) apply(d *draft) error {
 	d.recoveryEpoch = r.RecoveryEpoch
 	d.nextProducerID += recoveredProducerIDs
 	d.reports = sorted[report]{}
+	d.doubtTiers()
 	for _, old := range d.brokers {
 		b := *old
 		b.Fenced, b.ShuttingDown = true, false
@@ -77,6 +78,7 @@ func (r *ClusterRecovered) apply(d *draft) error {
 func (img *Image) AsNewCluster(clusterID string) *Image {
 	d := &draft{Image: *img}
 	d.clusterID = clusterID
+	d.tiers = tiers{} // their objects belong to the original
 	for _, old := range img.brokers {
 		b := *old
 		b.Host, b.Port, b.ClusterAddress, b.Endpoints = "", 0, "", nil

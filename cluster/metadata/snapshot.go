@@ -14,7 +14,7 @@ import (
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
 //	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
-//	 backups, restore]
+//	 backups, restore, [heads of tiers, dropped tiers]]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -65,7 +65,7 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 	if err := d.restoreReports(reports); err != nil {
 		return nil, err
 	}
-	if err := d.validateBalancing(); err != nil {
+	if err := cmp.Or(d.validateBalancing(), d.validateTiers()); err != nil {
 		return nil, err
 	}
 	if err := (&RestoreChanged{Restore: d.restore}).apply(d); err != nil {
@@ -207,7 +207,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withBackups := img.backups.Order.Number != 0 || img.restore.Number != 0
+	withTiers := img.tiers.heads.len()+img.tiers.dropped.len() > 0
+	withBackups := withTiers || img.backups.Order.Number != 0 || img.restore.Number != 0
 	withBalancing := withBackups || img.hasBalancing()
 	withDeletions := withBalancing || img.deleted.len() > 0
 	withEvents := withDeletions || len(img.events) > 0
@@ -226,6 +227,9 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	if f.includes(withBackups) {
 		f.structure(img.backups.fields)
 		f.structure(img.restore.stateFields)
+	}
+	if f.includes(withTiers) {
+		f.structure(img.tiers.fields)
 	}
 }
 

@@ -68,6 +68,8 @@ type Truncation struct {
 	Reset bool        // remove all records, and start an empty log at To
 	// Refill means that the follower has missed deletions, and copies the leader's log again (leader_purged.go).
 	Refill bool
+	// Producers is wire.Truncate.Producers.
+	Producers string
 	// Below is the old high watermark if the truncation loses committed records: those in [To, Below). This happens
 	// only after an unclean election. Below is wire.NoOffset if no committed record is lost.
 	Below wire.Offset

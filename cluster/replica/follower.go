@@ -125,7 +125,7 @@ func (f *Follower) Truncate(m *wire.Truncate, log Epochs) FollowerEffects {
 		return effects
 	}
 	if f.log.StartLost {
-		return f.compareStart(m.To)
+		return f.compareStart(m.To, m.Producers)
 	}
 	to := m.To
 	if !m.Reset {
@@ -147,7 +147,7 @@ func (f *Follower) Truncate(m *wire.Truncate, log Epochs) FollowerEffects {
 		effects.Reply = f.position()
 		return effects
 	}
-	truncation := &Truncation{To: to, Reset: m.Reset, Refill: m.Refill, Below: wire.NoOffset}
+	truncation := &Truncation{To: to, Reset: m.Reset, Refill: m.Refill, Producers: m.Producers, Below: wire.NoOffset}
 	if to < f.log.HighWatermark && !m.Refill {
 		if !m.Unclean {
 			effects.Refused = true
@@ -183,7 +183,7 @@ func (f *Follower) Append(m *wire.Append) (apply bool, effects FollowerEffects) 
 		return false, effects
 	}
 	if f.log.StartLost {
-		return false, f.compareStart(m.LogStartOffset)
+		return false, f.compareStart(m.LogStartOffset, "")
 	}
 	if m.PrevOffset != f.log.End || m.PrevEpoch != f.log.LastEpoch {
 		if f.matched {

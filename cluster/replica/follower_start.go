@@ -22,11 +22,11 @@ func (f *Follower) run() uint64 {
 
 // compareStart replaces the log by an empty one if the leader has some of the lost records. Otherwise the follower keeps its
 // log, and reports it.
-func (f *Follower) compareStart(leaderStart wire.Offset) FollowerEffects {
+func (f *Follower) compareStart(leaderStart wire.Offset, producers string) FollowerEffects {
 	effects := noEffects()
 	if leaderStart < f.log.Start {
 		f.truncating = true
-		effects.Truncation = &Truncation{To: leaderStart, Reset: true, Below: wire.NoOffset}
+		effects.Truncation = &Truncation{To: leaderStart, Reset: true, Producers: producers, Below: wire.NoOffset}
 		return effects
 	}
 	f.log.StartLost = false

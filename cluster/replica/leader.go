@@ -30,6 +30,9 @@ type Leadership struct {
 	// ends in an earlier epoch may hold committed records that this election lost.
 	UncleanEpoch wire.LeaderEpoch
 	MaxLag       time.Duration // replica.lag.time.max.ms
+	// TierEnd is the end of the records in tiered storage; 0 without any. They are committed, and a new follower does
+	// not copy them. For such a partition, "log start" in this package means the local start.
+	TierEnd wire.Offset
 }
 
 // LogState has the offsets of the leader's log when its epoch begins.
@@ -69,7 +72,7 @@ func NewLeader(leadership Leadership, log LogState, now time.Time) (*Leader, Eff
 		start:         log.Start,
 		end:           log.End,
 		flushed:       log.Flushed,
-		highWatermark: max(log.Start, min(log.HighWatermark, log.End)),
+		highWatermark: max(log.Start, min(max(log.HighWatermark, leadership.TierEnd), log.End)),
 	}
 	l.check()
 	var effects Effects

@@ -217,8 +217,8 @@ func (l *Leader) compare(m *wire.Position, log Epochs) *wire.Truncate {
 	common := log.EpochEnd(m.LastEpoch)
 	empty := m.LastEpoch == wire.NoEpoch
 	switch {
-	case m.LogEndOffset < l.start:
-		truncate.To, truncate.Reset = l.start, true
+	case m.LogEndOffset < l.start, m.LogEndOffset == 0 && l.firstNeeded() > 0:
+		truncate.To, truncate.Reset = l.firstNeeded(), true
 	case empty && m.LogEndOffset <= l.end:
 		return nil // an empty log has no record that could differ
 	case empty:
@@ -233,6 +233,9 @@ func (l *Leader) compare(m *wire.Position, log Epochs) *wire.Truncate {
 	}
 	return truncate
 }
+
+// firstNeeded returns the offset from which every replica must have the records on its disk.
+func (l *Leader) firstNeeded() wire.Offset { return max(l.start, min(l.leadership.TierEnd, l.end)) }
 
 // Acknowledged handles the message Appended of a follower. The leader has matched the log that one run of the follower's
 // actor reported. Only messages from this run have an effect.
@@ -286,7 +289,7 @@ func (l *Leader) progressed(f *follower, now time.Time, effects *Effects) {
 // read from such a follower.
 func (l *Leader) Lacking() (lacking []wire.BrokerID) {
 	for i := range l.followers {
-		if f := &l.followers[i]; f.start > l.start {
+		if f := &l.followers[i]; f.start > l.firstNeeded() {
 			lacking = append(lacking, f.broker)
 		}
 	}

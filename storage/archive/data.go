@@ -2,41 +2,22 @@ package archive
 
 import (
 	"context"
-	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/chunks"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// A data object has a magic, and then chunks. A chunk has a head, and whole batches of one partition as they are in its log.
-// Its checksum also covers the offsets and epochs of the batches, which their own checksums do not. A piece is a run of chunks.
+// Package chunks has the format of a data object. A piece is a run of chunks.
 const (
-	dataMagic = "TROUPED\x01"
-
-	// Positions in the head of a chunk. The checksum is first, and covers the rest of the chunk.
-	lengthAt    = 4 // of the batches
-	topicAt     = 8
-	partitionAt = 24
-	fromAt      = 28
-	toAt        = 36
-	chunkHead   = 44
+	dataMagic = chunks.Magic
+	chunkHead = chunks.HeadBytes
 
 	chunkBytes     = 1 << 20  // usual size of a chunk
 	objectBytes    = 16 << 20 // size at which an object is put
 	maxObjectBytes = 1 << 31
 )
-
-// sealChunk fills in the head of a chunk whose batches follow it already.
-func sealChunk(chunk []byte, tp wire.TopicPartition, from, to wire.Offset) {
-	binary.BigEndian.PutUint32(chunk[lengthAt:], uint32(len(chunk)-chunkHead))
-	copy(chunk[topicAt:], tp.Topic[:])
-	binary.BigEndian.PutUint32(chunk[partitionAt:], uint32(tp.Partition))
-	binary.BigEndian.PutUint64(chunk[fromAt:], uint64(from))
-	binary.BigEndian.PutUint64(chunk[toAt:], uint64(to))
-	binary.BigEndian.PutUint32(chunk, crc32.Checksum(chunk[lengthAt:], castagnoli))
-}
 
 // Reader reads the pieces of a cluster. It reuses its memory, so only one goroutine at a time may use it.
 type Reader struct {
@@ -66,7 +47,7 @@ func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPi
 		if err := readFull(content, key, r.chunk); err != nil {
 			return err
 		}
-		length := int64(binary.BigEndian.Uint32(r.chunk[lengthAt:]))
+		length := chunks.Length(r.chunk)
 		if position+chunkHead+length > end {
 			return damaged(key, "the chunk at position %d has a wrong length", position)
 		}
@@ -77,14 +58,10 @@ func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPi
 				return err
 			}
 		}
-		if crc32.Checksum(r.chunk[lengthAt:], castagnoli) != binary.BigEndian.Uint32(r.chunk) {
-			return damaged(key, "the chunk at position %d has a wrong checksum", position)
+		var err error
+		if next, err = chunks.Verify(r.chunk, tp, next); err != nil {
+			return damaged(key, "the chunk at position %d has %v", position, err)
 		}
-		of := wire.TopicPartition{Topic: wire.TopicID(r.chunk[topicAt:]), Partition: int32(binary.BigEndian.Uint32(r.chunk[partitionAt:]))}
-		if from := wire.Offset(binary.BigEndian.Uint64(r.chunk[fromAt:])); of != tp || from != next {
-			return damaged(key, "the chunk at position %d has other records than the manifest says", position)
-		}
-		next = wire.Offset(binary.BigEndian.Uint64(r.chunk[toAt:]))
 		if err := use(r.chunk[chunkHead:]); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/chunks"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -93,7 +94,7 @@ func (u *upload) add(ctx context.Context, s Source) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrSource, err)
 		}
-		sealChunk(content[at:], s.TopicPartition, from, next)
+		chunks.Seal(content[at:], s.TopicPartition, from, next)
 		if n := len(o.pieces); n == 0 || o.pieces[n-1].TopicPartition != s.TopicPartition {
 			o.pieces = append(o.pieces, wire.CopiedPiece{
 				TopicPartition: s.TopicPartition, BackupPiece: wire.BackupPiece{Object: o.name, Position: int64(at), From: from},
