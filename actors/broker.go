@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/share"
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/actors/transaction"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
@@ -43,6 +44,7 @@ type Broker struct {
 	membership  *controller.Membership
 	balancing   *controller.Balancing
 	backups     *backup.Backups
+	tiers       *tier.Tiers
 	disks       *controller.Disks
 	partitions  *replica.Partitions
 	dirMoves    *replica.DirMoves
@@ -138,7 +140,7 @@ type Dependencies struct {
 	Now         func() time.Time
 	Logger      *slog.Logger
 	LogLevels   LogLevels // levels of Logger; nil if they cannot be changed
-	// OpenStore opens a store of backups; nil: objects.Open.
+	// OpenStore opens a store of backups or tiers; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
 }
 
@@ -234,10 +236,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	b.balancing = controller.NewBalancing(controller.BalancingConfig{
 		Sys: b.sys, Client: b.client, Metrics: metrics.balancer, Sizes: b.sizeReport, MoveLog: b.moveLog,
 	})
-	b.backups, err = backup.Start(backup.Config{
-		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Hold: b.transactions.Hold, Static: cfg.Static, OpenStore: deps.OpenStore,
-	})
-	if err != nil {
+	if err := b.startStores(deps); err != nil {
 		return nil, err
 	}
 	b.describe(deps)
@@ -247,12 +246,27 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	return b.startBrokerActor(deps, metrics)
 }
 
+// startStores starts the parts that use stores of objects.
+func (b *Broker) startStores(deps Dependencies) (err error) {
+	b.tiers, err = tier.Start(tier.Config{
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Static: b.cfg.Static, OpenStore: deps.OpenStore,
+	})
+	if err != nil {
+		return err
+	}
+	b.partitions.Tiers = b.tiers
+	b.backups, err = backup.Start(backup.Config{
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Hold: b.transactions.Hold, Static: b.cfg.Static, OpenStore: deps.OpenStore,
+	})
+	return err
+}
+
 func (b *Broker) startBrokerActor(deps Dependencies, metrics *Metrics) (opened <-chan struct{}, err error) {
 	cfg := &b.cfg
 	root := &brokerActor{
 		sys: b.sys, links: deps.Links, static: cfg.Static, configured: cfg.Configured, opened: make(chan struct{}),
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
-		balancing: b.balancing, backups: b.backups, uncleanElections: &b.uncleanElections,
+		balancing: b.balancing, backups: b.backups, tiers: b.tiers, uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
 			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning, Fill: b.backups.Fill,
@@ -374,6 +388,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 func (b *Broker) stop(ctx context.Context) error {
 	stopped := make(chan struct{})
 	b.backups.Stop()
+	b.tiers.Stop()
 	b.membership.Stop()
 	b.client.Stop()
 	b.partitions.StopInquiries()

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/share"
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/actors/transaction"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
@@ -22,7 +23,7 @@ import (
 //
 //	controller --ImageApplied--> brokerActor --> Host.Follow     topics and replicas
 //	                                 |-------> System.Image      the image that all parts of this broker read
-//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing, Backups
+//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing, Backups, Tiers
 //	                                 '-------> Host.Followed     replies to the requests that changed the metadata
 type brokerActor struct {
 	sys        *system.System
@@ -34,6 +35,7 @@ type brokerActor struct {
 	membership *controller.Membership
 	balancing  *controller.Balancing
 	backups    *backup.Backups
+	tiers      *tier.Tiers
 	groups     *group.Groups
 	host       *replica.Host
 
@@ -92,6 +94,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.shares.ImageChanged(&msg.Delta)
 	b.balancing.ImageChanged(ctx, before, image, &msg.Delta)
 	b.backups.ImageChanged(before, image, &msg.Delta)
+	b.tiers.ImageChanged(before, image, &delta)
 	if len(delta.Configs) > 0 && b.configured != nil {
 		b.configured(image)
 	}

@@ -22,6 +22,13 @@ func (l *Log) Epochs() []EpochStart {
 	return slices.Clone(l.epochs)
 }
 
+// EpochAt returns the leader epoch of the record at an offset, or wire.NoEpoch for an offset below the log start.
+func (l *Log) EpochAt(offset wire.Offset) wire.LeaderEpoch {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return epochAt(l.epochs, offset)
+}
+
 // EpochEnd returns the given leader epoch, or the next smaller one if the log does not have the given epoch. It also
 // returns the end offset of the returned epoch: the start of the next epoch, or the end of the log. If the log has only
 // larger epochs or none, EpochEnd returns wire.NoEpoch and wire.NoOffset.

@@ -98,6 +98,7 @@ func (l *Log) ExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, n
 func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) error {
 	generation := l.Generation()
 	first, _, _, _ := l.segmentAt(0)
+	l.AwaitSnapshot()
 	from, producers, err := l.newestSnapshot(offset)
 	if err != nil {
 		return err
@@ -110,6 +111,16 @@ func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), r
 		return errChanged
 	}
 	return err
+}
+
+// AwaitSnapshot waits until the snapshot at the first segment of a tiered log is written, if one was requested. Local
+// retention can remove the batches before it sooner than the keeper writes it.
+func (l *Log) AwaitSnapshot() {
+	first, _, _, _ := l.segmentAt(0)
+	if _, written := l.snapshotBelow(first.base); written || first.base == 0 || !l.config.Load().Tiered {
+		return
+	}
+	l.dir.keeper.tick()
 }
 
 // EncodeProducers returns the state of producers in the format of a snapshot file, for RequestReset.

@@ -46,8 +46,8 @@ func NewBuffer(n int) *Buffer {
 
 func bufferClass(n int) int { return max(bits.Len(uint(max(n, 1)-1)), minBufferBits) - minBufferBits }
 
-// bufferBytes returns the bytes of memory that a buffer of n bytes takes.
-func bufferBytes(n int) int {
+// BufferBytes returns the bytes of memory that a buffer of n bytes takes.
+func BufferBytes(n int) int {
 	if class := bufferClass(n); class < bufferClasses {
 		return minBufferBytes << class
 	}

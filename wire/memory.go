@@ -55,9 +55,9 @@ func (m *Memory) TakeRequest(n int) (Claim, bool) {
 		return Claim{}, true
 	}
 	if n > largeRequestBytes {
-		return m.Large.Claim(int64(bufferBytes(n)))
+		return m.Large.Claim(int64(BufferBytes(n)))
 	}
-	return m.Requests.Claim(int64(bufferBytes(n)))
+	return m.Requests.Claim(int64(BufferBytes(n)))
 }
 
 // TakeListing waits until the listener may compute another answer that lists every partition. It returns false if the broker stops.

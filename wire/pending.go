@@ -69,3 +69,16 @@ func (w *Waiter) AwaitDownloads(answers []Fetched) {
 		}
 	}
 }
+
+// AwaitOffsets repeats the searches whose downloads are pending, until none is, or until wait returns false. The
+// downloads of all searches run at the same time.
+func AwaitOffsets(listed []ListedOffset, wait func(*Pending) bool, repeat func(i int) ListedOffset) {
+	for waited := true; waited; {
+		waited = false
+		for i := range listed {
+			if p := PendingIn(listed[i].Err); p != nil && wait(p) {
+				listed[i], waited = repeat(i), true
+			}
+		}
+	}
+}

@@ -181,6 +181,7 @@ var duties = map[string]string{
 	"membership":           "sends heartbeats to the controller",
 	"forward":              "answers the requests of other brokers",
 	"producer-ids":         "allocates producer ids",
+	"tiers":                "starts the uploads and deletions of the tiered partitions that this broker leads",
 	"backups":              "starts backups and restores while this broker is the controller",
 	"groups":               "supervises the coordinators of consumer groups",
 	"transactions":         "supervises the coordinators of transactions",

@@ -12,7 +12,7 @@ import (
 
 // This file reads records that the console shows. It must not slow down producers and consumers:
 //
-//   - A request takes at most browseTime, and the answer has at most browsedBytes.
+//   - A request takes at most browseTime, unless it waits for tiered storage, and the answer has at most browsedBytes.
 //   - Reading a page of records stops once the page is full. Only a search reads much of the log. So this broker carries out one
 //     search at a time, and the search pauses for three quarters of its time.
 //
@@ -33,10 +33,12 @@ const (
 
 // Browse reads records of the partitions that this broker leads.
 func (ps *Partitions) Browse(ctx context.Context, q *wire.Browse) *wire.Browsed {
+	waiting, stop := context.WithTimeout(ctx, patience)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	answer := &wire.Browsed{Partitions: make([]wire.BrowsedPartition, len(q.Ranges))}
-	b := browsing{ps: ps, ctx: ctx, q: q, limit: min(q.Limit, maxBrowseLimit), searches: len(q.Keys)+len(q.Text)+len(q.Header) > 0}
+	b := browsing{ps: ps, ctx: ctx, waiting: waiting, q: q, limit: min(q.Limit, maxBrowseLimit), searches: len(q.Keys)+len(q.Text)+len(q.Header) > 0}
 	if b.limit > 0 {
 		b.cut = max(min(q.Cut, browsedBytes/(b.limit*max(len(q.Ranges), 1))), 1)
 	}
@@ -73,17 +75,19 @@ type browsing struct {
 	cut      int
 	until    time.Time // end of the time for the present range
 	view     *LeaderView
+	history  history
+	waiting  context.Context // ends the wait for downloads from tiered storage
 	reader   record.Reader
 	rec      record.Record
 	line     []byte // a header as text, for selectsHeader
 }
 
 func (b *browsing) partition(r *wire.BrowseRange) wire.BrowsedPartition {
-	view, _, err := b.ps.leading(b.q.Topic, r.Partition, wire.NoEpoch)
+	view, h, _, err := b.ps.leadingHistory(b.q.Topic, r.Partition, wire.NoEpoch)
 	if err != nil {
 		return failedBrowse(err)
 	}
-	b.view = view
+	b.view, b.history = view, h
 	got := wire.BrowsedPartition{
 		LogStartOffset: view.Start, HighWatermark: view.HighWatermark, LastStableOffset: view.LastStable, Bytes: view.Log.Size(),
 		From: min(max(r.From, view.Start), view.HighWatermark), Before: view.HighWatermark,
@@ -189,10 +193,10 @@ func (s *sweep) piece(size int) (*wire.Buffer, record.Aborted, error) {
 		err     error
 	)
 	if s.next < s.view.LastStable {
-		lent, aborted, err = s.view.Log.ReadCommitted(s.next, s.view.LastStable, size, true)
+		lent, aborted, err = s.history.await(s.waiting, s.next, s.view.LastStable, size, wire.ReadCommitted)
 	}
 	if err == nil && lent.Length == 0 {
-		lent, err = s.view.Log.Read(max(s.next, s.view.LastStable), s.view.HighWatermark, size, true)
+		lent, _, err = s.history.await(s.waiting, max(s.next, s.view.LastStable), s.view.HighWatermark, size, wire.ReadUncommitted)
 	}
 	if err != nil || lent.Length == 0 {
 		return nil, record.Aborted{}, err

@@ -156,7 +156,7 @@ func (c *deadLetterCopy) build() (next wire.Offset, err error) {
 	if last := c.dead[len(c.dead)-1].Last; last >= c.limit { // a new leader may not know yet that the records are committed
 		return 0, wire.Errorf(wire.NotLeaderOrFollower, "the high watermark %d has not passed the dead letter at offset %d yet", c.limit, last)
 	}
-	source := deadLetterSource{log: c.log, limit: c.limit, memory: c.partitions.Memory.Work, whole: c.whole}
+	source := deadLetterSource{log: c.partitions.history(c.source, c.log), limit: c.limit, memory: c.partitions.Memory.Work, whole: c.whole}
 	defer source.close()
 	for i := range c.dead {
 		d := &c.dead[i]
@@ -216,7 +216,7 @@ func (c *deadLetterCopy) add(d *share.DeadLetters, r *record.Record) bool {
 
 // deadLetterSource reads single records of a log.
 type deadLetterSource struct {
-	log    *storage.Log
+	log    history
 	limit  wire.Offset
 	memory *wire.Budget
 	whole  bool // the caller needs the key, value and headers
@@ -241,7 +241,7 @@ func (s *deadLetterSource) close() {
 func (s *deadLetterSource) find(from, last wire.Offset) (*record.Record, error) {
 	for from <= last {
 		if s.batch == nil || from > s.head.LastOffset() {
-			if start := s.log.StartOffset(); from < start { // the record is deleted already
+			if start := s.log.start(); from < start { // the record is deleted already
 				s.record = record.Record{Offset: from}
 				return &s.record, nil
 			}
@@ -274,7 +274,9 @@ func (s *deadLetterSource) find(from, last wire.Offset) (*record.Record, error) 
 // open reads the batch that contains an offset. If no batch contains the offset, it reads the next batch. It returns false at the end of the log.
 func (s *deadLetterSource) open(at wire.Offset) (found bool, err error) {
 	s.close()
-	records, err := s.log.Read(at, s.limit, 1, true)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	records, _, err := s.log.await(ctx, at, s.limit, 1, wire.ReadUncommitted)
 	if err != nil || records.Length == 0 {
 		return false, err
 	}

@@ -253,7 +253,11 @@ func (r *replicaActor) truncate(c *replica.Truncation) {
 	r.logger.Info("truncating log", "leader_epoch", r.epoch, "offset", c.To, "leo", from, "reset", c.Reset)
 	r.producers = nil
 	r.behavior.Become(r.truncating)
-	r.log.RequestTruncate(c.To, c.Reset)
+	if c.Reset {
+		r.log.RequestReset(c.To, c.Producers)
+	} else {
+		r.log.RequestTruncate(c.To, false)
+	}
 }
 
 // onLogTruncated starts to read the state of the producers from the log that remains. If the disk was full, or no more
@@ -275,6 +279,7 @@ func (r *replicaActor) onLogTruncated(ctx actor.Context, msg *logTruncated) {
 	log, self, send, now := r.log, r.self, r.sys.Send, r.sys.Now().UnixMilli()
 	recovered := &producersRecovered{generation: msg.Generation}
 	r.sys.Background(func() {
+		log.AwaitSnapshot()
 		recovered.producers, recovered.err = recoverProducers(log, now)
 		send(self, recovered)
 	})
@@ -290,7 +295,11 @@ func (r *replicaActor) onProducersRecovered(ctx actor.Context, msg *producersRec
 		return
 	}
 	r.takeProducers(msg.producers)
-	r.behavior.Become(r.following)
-	r.performFollower(r.follower.Truncated(r.followerLog()))
+	if r.follower == nil { // see yieldsToTier
+		r.behavior.Become(r.waiting)
+	} else {
+		r.behavior.Become(r.following)
+		r.performFollower(r.follower.Truncated(r.followerLog()))
+	}
 	r.takeRole(ctx)
 }

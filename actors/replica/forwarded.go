@@ -19,10 +19,8 @@ const maxForwardedFetch = 4 << 20
 func (ps *Partitions) handleForwarded(f *system.Forwards) {
 	f.HandleInOrder(wire.KindProduce, ps.serveProduce)
 	f.Handle(wire.KindFetch, ps.serveFetch)
-	f.Handle(wire.KindListOffsets, system.Answering(func(_ context.Context, q *wire.ListOffsetsRequest) (wire.Message, error) {
-		work, _ := ps.Memory.Work.Claim(record.LookupBytes)
-		defer work.Give()
-		return &wire.ListOffsetsReply{Partitions: answerAll(q.Partitions, ps.ListOffsets)}, nil
+	f.Handle(wire.KindListOffsets, system.Answering(func(ctx context.Context, q *wire.ListOffsetsRequest) (wire.Message, error) {
+		return &wire.ListOffsetsReply{Partitions: ps.awaitOffsets(ctx, q.Partitions, ps.Memory.Work)}, nil
 	}))
 	f.Handle(wire.KindOffsetForEpoch, system.Answering(func(_ context.Context, q *wire.OffsetForEpochRequest) (wire.Message, error) {
 		return &wire.OffsetForEpochsReply{Partitions: answerAll(q.Partitions, ps.OffsetForEpoch)}, nil
@@ -157,6 +155,7 @@ func (ps *Partitions) fetchWaiting(ctx context.Context, req *wire.FetchRequest) 
 		if got = ps.fetchAll(req); enough(got, req) { // records that arrived before Park do not wake the waiter
 			return got
 		}
+		waiter.AwaitDownloads(got)
 		select {
 		case <-waiter.C():
 		case <-timer.C:

@@ -158,7 +158,7 @@ func (f *Forwarder) ListOffsetsElsewhere(ctx context.Context, queries []wire.Lis
 	return combine(f, len(queries), which, func(s forwardPart) ([]wire.ListedOffset, error) {
 		part, reply := pick(queries, s.parts), wire.ListOffsetsReply{}
 		if s.here {
-			return answerAll(part, f.local.ListOffsets), nil
+			return f.local.awaitOffsets(ctx, part, nil), nil
 		}
 		err := f.local.Sys.Forwards.Call(ctx, s.to, wire.KindListOffsets, &wire.ListOffsetsRequest{Partitions: part}, &reply)
 		return reply.Partitions, err

@@ -240,16 +240,24 @@ type successor struct {
 // broker. That replica may have another address, or may be able to join the ISR now.
 func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.Delta) {
 	changed := make(map[wire.TopicID]map[int32]struct{})
+	add := func(tp wire.TopicPartition) {
+		if changed[tp.Topic] == nil {
+			changed[tp.Topic] = make(map[int32]struct{})
+		}
+		changed[tp.Topic][tp.Partition] = struct{}{}
+	}
+	for _, tp := range delta.Tiers {
+		if h.topics[tp.Topic] != nil {
+			add(tp)
+		}
+	}
 	for _, id := range delta.Brokers {
 		for tp := range image.Hosted(id) {
 			if h.topics[tp.Topic] == nil {
 				continue
 			}
 			if state, _ := image.Partition(tp.Topic, tp.Partition); state.Leader == h.Sys.Self {
-				if changed[tp.Topic] == nil {
-					changed[tp.Topic] = make(map[int32]struct{})
-				}
-				changed[tp.Topic][tp.Partition] = struct{}{}
+				add(tp)
 			}
 		}
 	}

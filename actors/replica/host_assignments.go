@@ -29,6 +29,12 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 	a.condition = image.ReplicaCondition(part.TP.Topic, part.TP.Partition, h.Sys.Self)
 	a.superseded = h.superseded(image, state)
 	a.log.LargeBatches = h.Coordinated[part.Topic] != nil // a coordinator cannot divide a batch, and fails if the log refuses it
+	if config.Tiered {
+		head, _ := image.Tier(part.TP)
+		local := config.Tier().Local
+		a.tier, a.leadership.TierEnd = &head, head.End
+		a.log.Tiered, a.log.TierEnd, a.log.RetentionAge, a.log.RetentionBytes = true, head.End, local.Age, local.Bytes
+	}
 	if image.Unfilled(part.TP.Topic, part.TP.Partition) {
 		restore, fill := image.Restore(), h.Fill
 		a.fill = func(f *Filling) { fill(&restore, f) }

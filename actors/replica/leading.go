@@ -24,6 +24,8 @@ func (r *replicaActor) leading(ctx actor.Context) {
 		r.onPosition(msg)
 	case *catchUpRead:
 		r.onCatchUpRead(msg)
+	case *resetPrepared:
+		r.onResetPrepared(msg)
 	case *grant:
 		r.onGrant(msg)
 	case *announceTick:
@@ -64,6 +66,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 		begun := r.streams.follow(msg)
 		r.perform(r.leader.Changed(msg.leadership, r.sys.Now()))
 		r.log.KeepDeletions(r.leader.Needed())
+		r.followTier(msg.tier)
 		r.publish() // the replicas that could be elected instead of this one may have changed
 		r.reportLinked(begun)
 		return
@@ -72,6 +75,9 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 		return
 	}
 	r.leave(wire.NoHint)
+	if r.yieldsToTier(msg) {
+		return
+	}
 	r.epoch = epoch
 	r.log.AcceptStart()
 	var effects replica.Effects
@@ -85,13 +91,14 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
 	r.publish()
 	r.perform(effects)
+	r.followTier(msg.tier)
 	r.logger.Info("became leader", "leader_epoch", epoch, "leo", r.log.EndOffset(), "hw", r.leader.HighWatermark(), "isr", msg.leadership.ISR)
 	ctx.Send(r.owner, &replicaReady{partition: r.partition.TP.Partition, run: r.run, epoch: epoch})
 }
 
 // publish updates the view that readers see, and wakes the fetches that can read more records.
 func (r *replicaActor) publish() {
-	start, highWatermark := r.leader.LogStartOffset(), r.leader.HighWatermark()
+	start, highWatermark := r.logStart(), r.leader.HighWatermark()
 	r.partition.Show(&LeaderView{
 		Log: r.log, LeaderEpoch: r.leader.LeaderEpoch(), OpenTransactions: int32(r.producers.OpenTransactions()),
 		Start: start, HighWatermark: highWatermark, LastStable: r.lastStable(start, highWatermark), CaughtUp: r.leader.CaughtUp(),
@@ -263,6 +270,10 @@ func (r *replicaActor) onApplyRetention() {
 
 func (r *replicaActor) onDeleteRecords(msg *deleteRecords) {
 	before, err := r.checkDelete(msg.before)
+	if err == nil && r.partition.Tier() != nil {
+		msg.reply <- deletedRecords{trim: r.trimOrder(msg.before)}
+		return
+	}
 	if err == nil {
 		err = r.log.AdvanceStart(before)
 	}

@@ -5,7 +5,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/replica"
+	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -19,6 +21,7 @@ type becomeLeader struct {
 	leadership replica.Leadership
 	replicas   []*actor.PID                  // in the order of leadership.Replicas; nil for this replica, and for replicas on unregistered brokers
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
+	tier       *tier.Head                    // nil unless the partition is tiered
 }
 
 // becomeFollower makes a replica follow a leader. While there is no leader, becomeFollower.leader is wire.NoBroker, and pid is nil.
@@ -34,6 +37,7 @@ type becomeFollower struct {
 type configure struct {
 	log    storage.LogConfig
 	minISR int
+	tier   *tier.Head
 }
 
 // logOpened is the outcome of opening a replica's log.
@@ -58,6 +62,7 @@ type deleteRecords struct {
 
 type deletedRecords struct {
 	start wire.Offset
+	trim  *metadata.TrimTier // not nil if the partition is tiered, and nothing is deleted yet
 	err   error
 }
 

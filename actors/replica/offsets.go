@@ -1,21 +1,26 @@
 package replica
 
 import (
+	"context"
+
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // This file answers requests of clients about the offsets of partitions that this broker leads.
 
-// ListOffsets returns the offset for a timestamp, or for a special value such as wire.LatestTimestamp.
+// ListOffsets returns the offset for a timestamp, or for a special value such as wire.LatestTimestamp. The error of a
+// search in tiered storage can be a *wire.Pending.
 func (ps *Partitions) ListOffsets(q *wire.ListOffsets) wire.ListedOffset {
 	listed := wire.ListedOffset{Offset: wire.NoOffset, Timestamp: -1, LeaderEpoch: wire.NoEpoch}
-	view, hint, err := ps.leading(q.Topic, q.Partition, q.CurrentEpoch)
+	view, h, hint, err := ps.leadingHistory(q.Topic, q.Partition, q.CurrentEpoch)
 	if err != nil {
 		listed.Err, listed.Leader = err, hint
 		return listed
 	}
 	listed.Leader = wire.NoHint
+	local, head := max(view.Start, view.Log.StartOffset()), h.part.Tier()
 	switch q.Timestamp {
 	case wire.LatestTimestamp:
 		if !view.CaughtUp {
@@ -23,34 +28,57 @@ func (ps *Partitions) ListOffsets(q *wire.ListOffsets) wire.ListedOffset {
 			return listed
 		}
 		listed.Offset, listed.LeaderEpoch = readableEnd(q.Isolation, view.HighWatermark, view.LastStable), view.LeaderEpoch
-	case wire.EarliestTimestamp, wire.EarliestLocalTimestamp:
-		listed.Offset, listed.LeaderEpoch = view.Start, epochAt(view.Log, view.Start)
-	case wire.MaxTimestamp:
-		return view.findByTime(q.Isolation, view.Log.MaxTimestampOffset)
-	case wire.LatestTieredTimestamp:
-	default:
-		if q.Timestamp < 0 {
-			err = wire.Errorf(wire.InvalidRequest, "%d is not a valid timestamp", q.Timestamp)
-			break
+	case wire.EarliestTimestamp:
+		if listed.Offset = view.Start; head == nil || view.Start >= local { // otherwise only the store knows the epoch
+			listed.LeaderEpoch = epochAt(view.Log, view.Start)
 		}
-		return view.findByTime(q.Isolation, func(upTo wire.Offset) (wire.Offset, int64, wire.LeaderEpoch, error) {
-			return view.Log.OffsetForTimestamp(q.Timestamp, upTo)
-		})
+	case wire.EarliestLocalTimestamp:
+		listed.Offset, listed.LeaderEpoch = local, epochAt(view.Log, local)
+	case wire.LatestTieredTimestamp:
+		if head != nil && !head.Empty() {
+			listed.Offset, listed.LeaderEpoch = head.End-1, head.LastEpoch
+		}
+	case wire.PendingUploadTimestamp:
+		if head != nil {
+			listed.Offset = max(head.End, view.Start)
+			listed.LeaderEpoch = epochAt(view.Log, listed.Offset)
+		}
+	default:
+		if q.Timestamp >= 0 || q.Timestamp == wire.MaxTimestamp {
+			return view.findByTime(h, q)
+		}
+		listed.Err = wire.Errorf(wire.InvalidRequest, "%d is not a valid timestamp", q.Timestamp)
 	}
-	listed.Err = err
+	return listed
+}
+
+// awaitOffsets is like ListOffsets for several queries, but waits for downloads. It claims memory from a budget, which
+// may be nil, only while it searches.
+func (ps *Partitions) awaitOffsets(ctx context.Context, queries []wire.ListOffsets, memory *wire.Budget) []wire.ListedOffset {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	work, _ := memory.Claim(record.LookupBytes)
+	listed := answerAll(queries, ps.ListOffsets)
+	work.Give()
+	wire.AwaitOffsets(listed, func(p *wire.Pending) bool { return p.Wait(ctx) }, func(i int) wire.ListedOffset {
+		work, _ := memory.Claim(record.LookupBytes)
+		defer work.Give()
+		return ps.ListOffsets(&queries[i])
+	})
 	return listed
 }
 
 // findByTime finds a record by its timestamp. It ignores records that the client cannot read yet. But a new leader does
 // not know at first how much of its log is committed, so it searches its whole log. If the client cannot read the found
 // record yet, the client gets OFFSET_NOT_AVAILABLE, and has to retry (KIP-207).
-func (v *LeaderView) findByTime(isolation wire.IsolationLevel, look func(upTo wire.Offset) (wire.Offset, int64, wire.LeaderEpoch, error)) wire.ListedOffset {
+func (v *LeaderView) findByTime(h history, q *wire.ListOffsets) wire.ListedOffset {
 	upTo := v.HighWatermark
 	if !v.CaughtUp {
 		upTo = v.Log.EndOffset()
 	}
-	offset, timestamp, epoch, err := look(upTo)
-	if err == nil && offset >= readableEnd(isolation, v.HighWatermark, v.LastStable) {
+	found, err := h.findByTime(q.Timestamp, upTo)
+	offset, timestamp, epoch := found.Offset, found.Timestamp, found.Epoch
+	if err == nil && offset >= readableEnd(q.Isolation, v.HighWatermark, v.LastStable) {
 		offset, timestamp, epoch = wire.NoOffset, -1, wire.NoEpoch
 		if !v.CaughtUp {
 			err = wire.OffsetNotAvailable
@@ -75,7 +103,7 @@ func epochAt(log *storage.Log, offset wire.Offset) wire.LeaderEpoch {
 // OffsetForEpoch returns where a leader epoch ended.
 func (ps *Partitions) OffsetForEpoch(q *wire.OffsetForEpoch) wire.OffsetForEpochReply {
 	none := wire.EpochEnd{LeaderEpoch: wire.NoEpoch, EndOffset: wire.NoOffset}
-	view, _, err := ps.leading(q.Topic, q.Partition, q.CurrentEpoch)
+	view, h, _, err := ps.leadingHistory(q.Topic, q.Partition, q.CurrentEpoch)
 	if err != nil {
 		return wire.OffsetForEpochReply{Err: err, End: none}
 	}
@@ -86,7 +114,11 @@ func (ps *Partitions) OffsetForEpoch(q *wire.OffsetForEpoch) wire.OffsetForEpoch
 	if q.LeaderEpoch > view.LeaderEpoch || q.LeaderEpoch < 0 {
 		return wire.OffsetForEpochReply{End: none}
 	}
-	return wire.OffsetForEpochReply{End: view.Log.EpochEndForConsumer(q.LeaderEpoch)}
+	end, err := h.epochEnd(q.LeaderEpoch)
+	if err != nil {
+		return wire.OffsetForEpochReply{Err: wire.Errorf(wire.KafkaStorageError, "%s", wire.Sentence(err)), End: none}
+	}
+	return wire.OffsetForEpochReply{End: end}
 }
 
 // AppendTimes returns the times at which the records at the queried offsets were appended to this broker's logs. It
@@ -115,7 +147,8 @@ func (ps *Partitions) appendTime(q *wire.AppendTimeQuery) wire.AppendTime {
 	}
 	answer := wire.AppendTime{LogStartOffset: view.Start, HighWatermark: view.HighWatermark, Leader: wire.NoHint}
 	if first := max(q.Offset, view.Start); first < view.HighWatermark {
-		if at, known := view.Log.AppendedAt(first); known {
+		// A record in tiered storage is at least as old as the first one on the disk.
+		if at, known := view.Log.AppendedAt(max(first, view.Log.StartOffset())); known {
 			answer.Appended, answer.Age = at, max(ps.Sys.Now().Sub(at), 0)
 		}
 	}

@@ -20,7 +20,7 @@ func (r *replicaActor) settle(m *produceMsg, end wire.Offset) {
 }
 
 func (r *replicaActor) acknowledge(m *produceMsg) {
-	m.answer(wire.ProduceReply{BaseOffset: m.base, LogStartOffset: r.leader.LogStartOffset(), Leader: wire.NoHint})
+	m.answer(wire.ProduceReply{BaseOffset: m.base, LogStartOffset: r.logStart(), Leader: wire.NoHint})
 }
 
 // advanced publishes a new high watermark, and answers the producers that waited for it.

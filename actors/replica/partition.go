@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/replica"
+	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -30,6 +31,8 @@ type Partition struct {
 	// successors at this time (replica.Leader.AloneAt). The field is nil if neither has happened yet.
 	confirmed atomic.Pointer[time.Time]
 	actor     atomic.Pointer[actor.PID] // the replica actor in any role; nil while there is none
+
+	tier atomic.Pointer[tier.Head] // see Tier
 
 	appended *appendCount // bytes and records appended to all partitions of the topic on this broker
 

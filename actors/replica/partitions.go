@@ -15,6 +15,7 @@ import (
 // methods may be called from any goroutine.
 type Partitions struct {
 	PartitionsConfig
+	Tiers Tiers // set before the first replica starts; may be nil if no partition is tiered
 
 	routes   routes
 	appended appendCounts // bytes and records appended to each topic since this process started
@@ -136,6 +137,9 @@ func (ps *Partitions) DeleteRecords(ctx context.Context, q *wire.DeleteRecords) 
 	if err != nil {
 		return wire.NoOffset, err
 	}
+	if deleted.trim != nil {
+		return ps.trim(ctx, deleted.trim)
+	}
 	return deleted.start, deleted.err
 }
 
@@ -202,15 +206,20 @@ func (ps *Partitions) CleanUp() {
 			ps.SendAll(&expireProducers{silentFor: ps.Sys.Image.Load().ProducerExpiry()})
 		}
 		ps.Each(func(p *Partition) bool {
-			view, pid := p.view.Load(), p.admission.address()
-			if view != nil && pid != nil && view.Log.RetentionDue(now, view.HighWatermark) {
-				ps.Sys.Send(pid, &applyRetention{})
-			}
+			ps.expire(p, now)
 			return true
 		})
 	}
 	clean()
 	ps.Sys.Every(ps.RetentionInterval, clean)
+}
+
+// expire makes a leader apply its retention if that would remove a segment. It may wait for the disk.
+func (ps *Partitions) expire(p *Partition, now time.Time) {
+	view, pid := p.view.Load(), p.admission.address()
+	if view != nil && pid != nil && view.Log.RetentionDue(now, view.HighWatermark) {
+		ps.Sys.Send(pid, &applyRetention{})
+	}
 }
 
 // View returns the view of a partition that this broker leads, or nil.

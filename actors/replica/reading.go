@@ -31,12 +31,8 @@ type FollowerView struct {
 
 // leading returns the view of a partition that this broker leads. It checks the leader epoch that the client has sent.
 func (ps *Partitions) leading(topic wire.TopicID, partition int32, believed wire.LeaderEpoch) (*LeaderView, wire.LeaderHint, error) {
-	part := ps.Find(topic, partition)
-	if part == nil {
-		hint, err := ps.elsewhere(topic, partition)
-		return nil, hint, err
-	}
-	return ps.leadingView(part, believed)
+	view, _, hint, err := ps.leadingHistory(topic, partition, believed)
+	return view, hint, err
 }
 
 // leadingView does the same as the method leading, for a partition that the caller has found already.
@@ -84,13 +80,16 @@ func (ps *Partitions) Fetch(f *wire.Fetch) wire.Fetched {
 		return failedFetch(err, hint)
 	}
 	fetched := ps.fetch(part, f)
+	if fetched.Pending = wire.PendingIn(fetched.Err); fetched.Pending != nil {
+		fetched.Err = nil
+	}
 	fetched.Records.Sent = &part.appended.clients
 	return fetched
 }
 
 func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 	if followed := part.followerView(f); followed != nil {
-		return ps.fetchFollowed(f, followed)
+		return ps.fetchFollowed(part, f, followed)
 	}
 	view, hint, err := ps.leadingView(part, f.CurrentEpoch)
 	if err != nil {
@@ -100,8 +99,13 @@ func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 		HighWatermark: view.HighWatermark, LastStableOffset: view.LastStable, LogStartOffset: view.Start, Leader: wire.NoHint,
 		Aborted: noneAborted(f.Isolation),
 	}
+	h := ps.history(part, view.Log)
 	if f.LastFetchedEpoch != wire.NoEpoch {
-		end := view.Log.EpochEndForConsumer(f.LastFetchedEpoch)
+		end, err := h.epochEnd(f.LastFetchedEpoch)
+		if err != nil {
+			fetched.Err = err
+			return fetched
+		}
 		if end.LeaderEpoch == wire.NoEpoch { // the client has sent a negative epoch
 			fetched.Err = wire.OffsetOutOfRange
 			return fetched
@@ -115,12 +119,12 @@ func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 	case f.FetchOffset < view.Start || f.FetchOffset > view.HighWatermark && f.FetchOffset > view.Log.EndOffset():
 		fetched.Err = wire.OffsetOutOfRange
 	case f.FetchOffset <= view.HighWatermark:
-		if ps.ReadFromRack && f.Rack != "" {
+		if ps.ReadFromRack && f.Rack != "" && f.FetchOffset >= part.tierEnd() { // a follower may begin at the tier end
 			if fetched.Preferred = preferred(ps.Sys.Image.Load(), f, view.Lacking); fetched.Preferred != nil {
 				return fetched
 			}
 		}
-		read(&fetched, view.Log, f)
+		read(&fetched, h, f)
 		if wire.Code(fetched.Err) == wire.CorruptMessage && ps.hasIntactReplica(f.Topic, f.Partition) {
 			fetched.Err = wire.Errorf(wire.KafkaStorageError, "the leader's log is damaged, and another replica is about to lead: %v", fetched.Err)
 		}
@@ -138,21 +142,17 @@ func readableEnd(isolation wire.IsolationLevel, highWatermark, lastStable wire.O
 
 // read reads the records for f. For a read_committed client, it also lists the aborted transactions to which some of these records
 // belong.
-func read(fetched *wire.Fetched, log *storage.Log, f *wire.Fetch) {
+func read(fetched *wire.Fetched, h history, f *wire.Fetch) {
 	upTo := readableEnd(f.Isolation, fetched.HighWatermark, fetched.LastStableOffset)
 	if planted.ReadPastWatermark {
-		upTo = log.EndOffset()
+		upTo = h.log.EndOffset()
 	}
 	if planted.FetchOffByOne && f.FetchOffset+1 < upTo {
 		next := *f
 		next.FetchOffset, f = f.FetchOffset+1, &next
 	}
-	if f.Isolation != wire.ReadCommitted {
-		fetched.Records, fetched.Err = log.Read(f.FetchOffset, upTo, f.MaxBytes, f.AtLeastOne)
-		return
-	}
 	var aborted []wire.AbortedTransaction
-	fetched.Records, aborted, fetched.Err = log.ReadCommitted(f.FetchOffset, upTo, f.MaxBytes, f.AtLeastOne)
+	fetched.Records, aborted, fetched.Err = h.read(f.FetchOffset, upTo, f.MaxBytes, f.AtLeastOne, f.Isolation)
 	if len(aborted) > 0 && !planted.AbortNotIndexed {
 		fetched.Aborted = aborted
 	}
@@ -225,7 +225,7 @@ func (p *Partition) followerView(f *wire.Fetch) *FollowerView {
 }
 
 // fetchFollowed answers from a following replica. It returns records up to the high watermark that this replica knows.
-func (ps *Partitions) fetchFollowed(f *wire.Fetch, view *FollowerView) wire.Fetched {
+func (ps *Partitions) fetchFollowed(part *Partition, f *wire.Fetch, view *FollowerView) wire.Fetched {
 	if err := checkEpoch(f.CurrentEpoch, view.Leader.LeaderEpoch); err != nil {
 		return failedFetch(err, view.Leader)
 	}
@@ -233,11 +233,11 @@ func (ps *Partitions) fetchFollowed(f *wire.Fetch, view *FollowerView) wire.Fetc
 		return failedFetch(wire.NotLeaderOrFollower, view.Leader)
 	}
 	fetched := wire.Fetched{
-		HighWatermark: view.HighWatermark, LastStableOffset: view.LastStable, LogStartOffset: view.Start,
+		HighWatermark: view.HighWatermark, LastStableOffset: view.LastStable, LogStartOffset: min(part.logStart(view.Start), view.Start),
 		Leader: wire.NoHint, FromFollower: true, Aborted: noneAborted(f.Isolation),
 	}
 	switch {
-	case f.FetchOffset < view.Gone:
+	case f.FetchOffset < view.Gone && !ps.mayBeTiered(part):
 		fetched.Err = wire.OffsetOutOfRange
 	case f.FetchOffset < view.Start: // the leader may have the record
 		return failedFetch(wire.NotLeaderOrFollower, view.Leader)
@@ -247,7 +247,7 @@ func (ps *Partitions) fetchFollowed(f *wire.Fetch, view *FollowerView) wire.Fetc
 		// The client's last record is not in this log. Only the leader knows whether the record still exists.
 		return failedFetch(wire.NotLeaderOrFollower, view.Leader)
 	default:
-		read(&fetched, view.Log, f)
+		read(&fetched, history{log: view.Log}, f)
 	}
 	switch code := wire.Code(fetched.Err); {
 	case code == wire.OffsetOutOfRange && f.FetchOffset >= view.Gone:

@@ -146,7 +146,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		msg.buffer.Release()
 	case *logSynced, *applyRetention, *stopServing, *deadlineTick, *leaderTick, *announceTick,
 		*system.LinkUp, *system.LinkDown, *system.LinkRoom, *producersRecovered,
-		*partitionsAdded, *askAgainTick, *grant,
+		*partitionsAdded, *askAgainTick, *grant, *resetPrepared,
 		*wire.Probe, *wire.Truncate, *wire.Position, *wire.Appended: // the present role does not use them
 	default:
 		if !r.refuseShares(msg) {
@@ -262,6 +262,7 @@ func (r *replicaActor) onConfigure(msg *configure) {
 		cfg.Synced, cfg.Producers, cfg.Truncated, cfg.Damaged = hooks.Synced, hooks.Producers, hooks.Truncated, hooks.Damaged
 		r.log.SetConfig(cfg)
 	}
+	r.partition.tier.Store(msg.tier)
 	if r.leader != nil {
 		r.perform(r.leader.Configure(msg.minISR))
 	}

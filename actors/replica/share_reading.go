@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/troupe-mq/troupe/cluster/share"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -36,14 +35,10 @@ const (
 )
 
 // read finds the batches, beginning at the offset read.from. It may wait for the disk.
-func (read *shareRead) read(log *storage.Log, isolation wire.IsolationLevel) {
+func (read *shareRead) read(h history, isolation wire.IsolationLevel) {
 	var aborted []wire.AbortedTransaction
 	most := min(read.fetch.MaxBytes, shareReadBytes)
-	if isolation == wire.ReadCommitted {
-		read.records, aborted, read.err = log.ReadCommitted(read.from, read.limit, most, true)
-	} else {
-		read.records, read.err = log.Read(read.from, read.limit, most, true)
-	}
+	read.records, aborted, read.err = h.read(read.from, read.limit, most, true, isolation)
 	if read.err != nil {
 		return
 	}

@@ -43,10 +43,14 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 	ps, self, reset, now := r.partitions, r.self, w.config.reset, r.sys.Now()
 	ps.AskShareState(&wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch, Ends: r.epochEnds()}, func(state *wire.ShareState) {
 		loaded := &shareLoaded{window: w, state: state, err: state.Err}
-		if loaded.err == nil && state.StartOffset == wire.NoOffset {
-			loaded.reset, loaded.err = ps.firstShared(key.TopicPartition, reset.Timestamp(now))
+		if loaded.err != nil || state.StartOffset != wire.NoOffset {
+			ps.Sys.Send(self, loaded)
+			return
 		}
-		ps.Sys.Send(self, loaded)
+		ps.Sys.Go(func() {
+			loaded.reset, loaded.err = ps.firstShared(key.TopicPartition, reset.Timestamp(now))
+			ps.Sys.Send(self, loaded)
+		})
 	})
 	return w
 }
@@ -66,7 +70,7 @@ func (r *replicaActor) epochEnds() (ends []wire.EpochEnd) {
 // or a later one. If all records are older, it returns the end of the log.
 func (ps *Partitions) firstShared(tp wire.TopicPartition, timestamp int64) (wire.Offset, error) {
 	q := wire.ListOffsets{Topic: tp.Topic, Partition: tp.Partition, CurrentEpoch: wire.NoEpoch, Timestamp: timestamp}
-	listed := ps.ListOffsets(&q)
+	listed := ps.awaitOffsets(ps.Sys.Lost(), []wire.ListOffsets{q}, nil)[0]
 	if listed.Err == nil && listed.Offset == wire.NoOffset {
 		q.Timestamp = wire.LatestTimestamp
 		listed = ps.ListOffsets(&q)
@@ -88,7 +92,7 @@ func (r *replicaActor) onShareLoaded(msg *shareLoaded) {
 		return
 	}
 	w.rules = recordWindow(share.Open(w.key, r.epoch, msg.state, msg.reset, w.config.Config), r.sys.Now())
-	w.rules.DropBelow(r.leader.LogStartOffset())
+	w.rules.DropBelow(r.logStart())
 	r.runShare(w)
 }
 

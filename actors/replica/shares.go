@@ -262,7 +262,7 @@ func (r *replicaActor) serveShare(w *shareWindow) {
 	default:
 		w.reading = true
 		read := &shareRead{window: w, fetch: w.queue[0], from: from, limit: limit}
-		log, isolation, self, send := r.log, w.config.isolation, r.self, r.sys.Send
+		log, isolation, self, send := r.partitions.history(r.partition, r.log), w.config.isolation, r.self, r.sys.Send
 		delays := shareDelays{header: w.config.delay, known: w.rules.DelaysKnown(), now: r.sys.Now(), memory: r.partitions.Memory.Work}
 		r.sys.Go(func() {
 			read.read(log, isolation)
@@ -299,9 +299,14 @@ func (r *replicaActor) onShareRead(read *shareRead) {
 	w.reading = false
 	w.queue = slices.Delete(w.queue, 0, 1)
 	switch code := wire.Code(read.err); {
-	case code == wire.OffsetOutOfRange && read.from < r.leader.LogStartOffset():
+	case code == wire.OffsetOutOfRange && read.from < r.logStart():
 		w.queue = slices.Insert(w.queue, 0, read.fetch) // records were deleted meanwhile
-		w.rules.DropBelow(r.leader.LogStartOffset())
+		w.rules.DropBelow(r.logStart())
+	case wire.PendingIn(read.err) != nil:
+		if read.fetch.Await != nil {
+			wire.PendingIn(read.err).Park(read.fetch.Await)
+		}
+		read.fetch.reply <- wire.ShareFetched{Leader: wire.NoHint}
 	case read.err != nil:
 		read.fetch.reply <- wire.ShareFetched{Err: read.err, Leader: wire.NoHint}
 	default:
@@ -353,7 +358,7 @@ func (r *replicaActor) replyNothing(w *shareWindow, f *shareFetch) {
 func (r *replicaActor) sharesMoved() {
 	for _, w := range r.shares {
 		if w.rules != nil {
-			w.rules.DropBelow(r.leader.LogStartOffset())
+			w.rules.DropBelow(r.logStart())
 			r.runShare(w)
 		}
 	}

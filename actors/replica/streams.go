@@ -29,12 +29,13 @@ type streams struct {
 
 // stream keeps track of what the leader has sent to one follower.
 type stream struct {
-	broker   wire.BrokerID
-	pid      *actor.PID
-	inFlight int          // bytes sent and not acknowledged
-	sent     []sentAppend // oldest first
-	reading  bool         // the leader has requested a piece of the log for this follower, and does not have it yet
-	full     bool         // the link has no room until a LinkRoom arrives
+	broker    wire.BrokerID
+	pid       *actor.PID
+	inFlight  int          // bytes sent and not acknowledged
+	sent      []sentAppend // oldest first
+	reading   bool         // the leader has requested a piece of the log for this follower, and does not have it yet
+	full      bool         // the link has no room until a LinkRoom arrives
+	resetting bool         // see prepareReset
 
 	throttles []*throttle  // limits for this follower while it is not in sync
 	pace      replica.Pace // has an effect only with throttles
@@ -150,8 +151,16 @@ func (r *replicaActor) sendTo(m replica.Directed) {
 		return
 	}
 	s.restart()
-	if err := r.sys.Remotes.Post(s.pid, r.self.Id, m.Message); errors.Is(err, peer.ErrDown) {
-		r.leader.LinkDown(m.To)
+	if t, ok := m.Message.(*wire.Truncate); ok && t.Reset && r.partition.Tier() != nil {
+		r.prepareReset(s, t)
+		return
+	}
+	r.post(s, m.Message)
+}
+
+func (r *replicaActor) post(s *stream, m wire.PeerMessage) {
+	if err := r.sys.Remotes.Post(s.pid, r.self.Id, m); errors.Is(err, peer.ErrDown) {
+		r.leader.LinkDown(s.broker)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/replica"
+	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -73,11 +74,15 @@ type assignment struct {
 	replicas   []*actor.PID                  // parallel to leadership.Replicas; nil for this broker and for unregistered brokers
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
 	log        storage.LogConfig
+	tier       *tier.Head                // nil unless the partition is tiered
 	condition  metadata.ReplicaCondition // condition of this broker's replica, according to the image
 	superseded bool                      // another replica leads, and this broker's replica is in neither the ISR nor the ELR
 	fill       func(*Filling)            // fills the log from a backup before the replica uses it; nil unless the partition is being restored
 	resumed    *switchLog                // a move between log directories that must end before the first replica actor starts, or nil
 }
+
+// awaitsTier reports whether the replica must not lead yet, because the end of the tier is unknown.
+func (a *assignment) awaitsTier() bool { return a.tier != nil && a.tier.Doubted }
 
 // leaderPID returns the leading replica actor if it is on another broker, or nil.
 func (a *assignment) leaderPID() *actor.PID {
@@ -173,7 +178,7 @@ func (t *topicActor) onAssignment(ctx actor.Context, a assignment) {
 	}
 	if s.pid != nil && !t.beginRefill(ctx, s) {
 		t.examine(ctx, s)
-		ctx.Send(s.pid, &configure{log: a.log, minISR: a.leadership.MinISR})
+		ctx.Send(s.pid, &configure{log: a.log, minISR: a.leadership.MinISR, tier: a.tier})
 		t.giveRole(ctx, s)
 	}
 }
@@ -190,9 +195,10 @@ func (t *topicActor) giveRole(ctx actor.Context, s *slot) {
 	case !a.leads:
 		a.partition.admission.refuse(wire.NotLeaderOrFollower, wire.LeaderHint{Broker: a.leader, LeaderEpoch: a.leadership.LeaderEpoch})
 		ctx.Send(s.pid, &becomeFollower{leadership: a.leadership, leader: a.leader, pid: a.leaderPID()})
+	case a.awaitsTier():
 	case a.leadership.LeaderEpoch > s.earlierEpoch:
 		s.leadEpoch = max(s.leadEpoch, a.leadership.LeaderEpoch)
-		ctx.Send(s.pid, &becomeLeader{leadership: a.leadership, replicas: a.replicas, throttles: a.throttles})
+		ctx.Send(s.pid, &becomeLeader{leadership: a.leadership, replicas: a.replicas, throttles: a.throttles, tier: a.tier})
 	}
 }
 
@@ -216,6 +222,7 @@ func (t *topicActor) spawnReplica(ctx actor.Context, s *slot) {
 	a := s.assignment
 	a.log.Refill = s.refills()
 	a.partition.begin(s.run)
+	a.partition.tier.Store(a.tier)
 	self, send, run := ctx.Self(), t.sys.Send, s.run
 	logger := t.logger.With("partition", a.partition.TP.Partition)
 	pid, err := t.spawn(replicaConfig{
@@ -285,7 +292,7 @@ func (t *topicActor) onReplicaReady(ctx actor.Context, msg *replicaReady) {
 		ctx.Send(t.broker, &tailLost{tp: s.assignment.partition.TP})
 		return
 	}
-	if s.assignment.leads {
+	if s.assignment.leads && !s.assignment.awaitsTier() {
 		if msg.epoch < s.assignment.leadership.LeaderEpoch {
 			return // the log is open, but the replica does not lead yet; it sends another replicaReady once it leads
 		}

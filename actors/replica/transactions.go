@@ -270,15 +270,19 @@ func recoverProducers(log *storage.Log, now int64) (*replica.Producers, error) {
 	if planted.ProducersNotRecovered {
 		return producers, nil
 	}
-	err := log.RecoverProducers(func(batches []wire.ProducerBatch) { producers.Load(batches, now) }, func(h record.Header, m *record.Marker) {
+	return producers, log.RecoverProducers(restoring(producers, now))
+}
+
+// restoring returns the functions with which a log restores the state of its producers.
+func restoring(producers *replica.Producers, now int64) (load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) {
+	return func(batches []wire.ProducerBatch) { producers.Load(batches, now) }, func(h record.Header, m *record.Marker) {
 		switch {
 		case !h.Control():
 			producers.Appended(batchOf(&h), h.BaseOffset, now)
 		case m != nil:
 			producers.Ended(newMarker(&h, m), h.BaseOffset, now)
 		}
-	})
-	return producers, err
+	}
 }
 
 // batchOf returns the fields of a batch in the log, or of one that is about to be appended. Compaction can remove all

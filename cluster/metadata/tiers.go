@@ -49,6 +49,9 @@ func (img *Image) Tier(tp wire.TopicPartition) (tier.Head, bool) {
 // DroppedTiers yields the tiers whose objects may still exist.
 func (img *Image) DroppedTiers() iter.Seq[DroppedTier] { return img.tiers.dropped.all() }
 
+// HasDroppedTiers reports whether DroppedTiers yields any.
+func (img *Image) HasDroppedTiers() bool { return img.tiers.dropped.len() > 0 }
+
 // TierLeader names the sender of a command about a tier. The leader epoch fences all earlier leaders.
 type TierLeader struct {
 	wire.TopicPartition
@@ -106,7 +109,7 @@ type ForgetTiers struct{ Tiers []DroppedTier }
 
 // Decide implements Command.
 func (c ForgetTiers) Decide(img *Image, _ Env) Decision {
-	if img.tiers.dropped.len() == 0 {
+	if !img.HasDroppedTiers() {
 		return Decision{}
 	}
 	return Decision{Records: []Record{&TiersForgotten{c.Tiers}}}

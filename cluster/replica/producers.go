@@ -203,6 +203,24 @@ func (p *Producers) Snapshot() []wire.ProducerBatch {
 	return all
 }
 
+// Newest is like Snapshot, but keeps only about the given number of entries: those of the latest batches, and those
+// of producers with an open transaction.
+func (p *Producers) Newest(entries int) []wire.ProducerBatch {
+	all := p.Snapshot()
+	if len(all) <= entries {
+		return all
+	}
+	offsets := make([]wire.Offset, len(all))
+	for i := range all {
+		offsets[i] = all[i].LastOffset
+	}
+	slices.Sort(offsets)
+	lastDropped := offsets[len(all)-entries-1]
+	return slices.DeleteFunc(all, func(b wire.ProducerBatch) bool {
+		return b.LastOffset <= lastDropped && b.CurrentTxnStart == wire.NoOffset
+	})
+}
+
 // States returns the description of each producer, ordered by id.
 func (p *Producers) States() []wire.ProducerState {
 	states := make([]wire.ProducerState, 0, len(p.byID))

@@ -54,6 +54,7 @@ var mayImport = map[string][]string{
 	"storage/objects":                 {"wire"},
 	"storage/objects/objectstest":     {"storage/objects"},
 	"storage/archive":                 {"wire", "wire/record", "storage", "storage/chunks", "storage/objects"},
+	"storage/remote":                  {"wire", "wire/record", "storage/chunks", "storage/objects", "cluster/tier"},
 	"storage/chunks":                  {"wire"},
 	"cluster/backup":                  {"wire"},
 	"cluster/tier":                    {"wire"},
@@ -84,7 +85,7 @@ var mayImport = map[string][]string{
 	// actors/share and actors/transaction on actors/coordinator.
 	"actors/planted":     {},
 	"actors/system":      {"wire", "wire/peer", "cluster/metadata", "cluster/recording"},
-	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
+	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
 	"actors/share":       {"wire", "cluster/recording", "cluster/share", "cluster/metadata", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/controller":  {"wire", "wire/peer", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
@@ -92,13 +93,16 @@ var mayImport = map[string][]string{
 	"actors/backup": {
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
+	"actors/tier": {
+		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
+	},
 	"actors/observer": {"wire", "storage", "cluster/explain", "actors/system", "actors/replica"},
 	"actors/explainer": {
 		"wire", "storage", "cluster/explain", "cluster/metadata", "actors/system", "actors/replica", "actors/group", "actors/observer",
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup",
+		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/chunks"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
@@ -91,7 +92,7 @@ func TestFormatKeepsItsBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	chunk := append(make([]byte, chunkHead), "batches"...)
-	sealChunk(chunk, orders, 4, 9)
+	chunks.Seal(chunk, orders, 4, 9)
 	golden.Check(t, "testdata/format.txt", map[string][]byte{"manifest": manifest, "data": append([]byte(dataMagic), chunk...)})
 	got, err := readManifest(bytes.NewReader(manifest), Ref{"c", want.ID})
 	if err != nil || !reflect.DeepEqual(got, want) {

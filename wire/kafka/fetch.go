@@ -332,6 +332,11 @@ func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) bool {
 	for i := range f.results {
 		r := &f.results[i]
 		p, got := r.part, &r.fetched
+		if got.Pending != nil {
+			got.Pending.Park(&p.spot)
+			p.parked = false // not for new records
+			continue
+		}
 		if p.parked || got.Records.Length > 0 || got.Err != nil || got.Diverging != nil || got.Preferred != nil {
 			continue
 		}

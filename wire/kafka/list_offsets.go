@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"context"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -23,9 +26,6 @@ var listOffsetsShape = shape{
 	},
 }
 
-// earliestPendingUpload is a special timestamp. It asks for the first offset without a copy in tiered storage (KIP-1023).
-const earliestPendingUpload = -6
-
 // specialSince returns the version of ListOffsets that introduced a special timestamp.
 func specialSince(timestamp int64) int16 {
 	switch timestamp {
@@ -37,7 +37,7 @@ func specialSince(timestamp int64) int16 {
 		return 8
 	case wire.LatestTieredTimestamp:
 		return 9
-	case earliestPendingUpload:
+	case wire.PendingUploadTimestamp:
 		return 11
 	}
 	const never = 1<<15 - 1
@@ -54,31 +54,89 @@ func (c *conn) listOffsets(q *kmsg.ListOffsetsRequest) kmsg.Response {
 			search = search || searches(q.Topics[i].Partitions[j].Timestamp)
 		}
 	}
+	held := c.work.Bytes()
 	if search {
 		c.claimLookup()
 	}
+	var remote remoteSearches
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		topic := findTopic(&client, t.Topic)
 		listedTopic := kmsg.NewListOffsetsResponseTopic()
-		listedTopic.Topic = t.Topic
+		listedTopic.Topic, listedTopic.Partitions = t.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
-			asked := &t.Partitions[j]
+			asked, answer := &t.Partitions[j], &listedTopic.Partitions[j]
+			answer.Default()
+			answer.Partition = asked.Partition
 			listed := wire.FailedLookup(wire.InvalidRequest)
 			if !twice.has(t.Topic, asked.Partition) {
 				listed = c.listOffset(&topic, asked, q)
 			}
-			p := kmsg.NewListOffsetsResponseTopicPartition()
-			p.Partition, p.ErrorCode = asked.Partition, c.code(listed.Err)
-			if listed.Err != nil {
-				listed = wire.FailedLookup(nil)
+			if wire.PendingIn(listed.Err) != nil {
+				remote.listed, remote.of = append(remote.listed, listed), append(remote.of, remoteSearch{&topic, asked, answer})
+			} else {
+				c.setListed(answer, listed)
 			}
-			p.Offset, p.Timestamp, p.LeaderEpoch = int64(listed.Offset), listed.Timestamp, int32(listed.LeaderEpoch)
-			listedTopic.Partitions = append(listedTopic.Partitions, p)
 		}
 		a.Topics = append(a.Topics, listedTopic)
 	}
+	if len(remote.listed) > 0 {
+		c.awaitSearches(q, &remote, held)
+	}
 	return a
+}
+
+func (c *conn) setListed(p *kmsg.ListOffsetsResponseTopicPartition, listed wire.ListedOffset) {
+	if p.ErrorCode = c.code(listed.Err); listed.Err != nil {
+		listed = wire.FailedLookup(nil)
+	}
+	p.Offset, p.Timestamp, p.LeaderEpoch = int64(listed.Offset), listed.Timestamp, int32(listed.LeaderEpoch)
+}
+
+// remoteSearches has the searches of a request that need downloads from tiered storage.
+type remoteSearches struct {
+	listed []wire.ListedOffset
+	of     []remoteSearch // parallel to listed
+}
+
+type remoteSearch struct {
+	topic  *namedTopic
+	asked  *kmsg.ListOffsetsRequestTopicPartition
+	answer *kmsg.ListOffsetsResponseTopicPartition
+}
+
+// listOffsetsTimeout is the first version of ListOffsets with a timeout (KIP-1075).
+const listOffsetsTimeout = 10
+
+// awaitSearches completes searches in tiered storage. While it waits, the connection holds only the given bytes of
+// memory. So a store that hangs does not delay other clients.
+func (c *conn) awaitSearches(q *kmsg.ListOffsetsRequest, remote *remoteSearches, held int64) {
+	patience := wire.PendingIn(remote.listed[0].Err).Patience
+	if q.Version >= listOffsetsTimeout && q.TimeoutMillis > 0 {
+		patience = time.Duration(q.TimeoutMillis) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), min(patience, c.server.config.IdleTimeout))
+	defer cancel()
+	wait := func(p *wire.Pending) bool {
+		c.quota.Wait()
+		defer c.quota.Work()
+		c.work.Give()
+		c.work, _ = c.server.memory.Work.Claim(held)
+		select {
+		case <-p.Ended():
+		case <-ctx.Done():
+		case <-c.server.stopping:
+			cancel()
+		}
+		return ctx.Err() == nil
+	}
+	wire.AwaitOffsets(remote.listed, wait, func(i int) wire.ListedOffset {
+		c.claimLookup()
+		return c.listOffset(remote.of[i].topic, remote.of[i].asked, q)
+	})
+	for i, listed := range remote.listed {
+		c.setListed(remote.of[i].answer, listed)
+	}
 }
 
 // searches reports whether a lookup of this timestamp makes the broker search the records inside a batch.
@@ -91,11 +149,6 @@ func (c *conn) listOffset(topic *namedTopic, asked *kmsg.ListOffsetsRequestTopic
 	timestamp := asked.Timestamp
 	if timestamp < 0 && q.Version < specialSince(timestamp) {
 		return wire.FailedLookup(wire.UnsupportedVersion)
-	}
-	if timestamp == earliestPendingUpload {
-		// Troupe has no tiered storage. So the answer is the same as for LatestTieredTimestamp, as in Kafka: offset -1
-		// without an error.
-		timestamp = wire.LatestTieredTimestamp
 	}
 	return c.server.backend.ListOffsets(&wire.ListOffsets{
 		Topic: topic.ID, Partition: asked.Partition, CurrentEpoch: wire.LeaderEpoch(asked.CurrentLeaderEpoch),

@@ -215,6 +215,7 @@ func (c *conn) wait(call *fetchCall) {
 			c.answerFetch(call)
 			return
 		}
+		waiter.AwaitDownloads(call.reply.Partitions)
 		select {
 		case <-waiter.C():
 		case <-timer.C:
