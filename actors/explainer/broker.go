@@ -16,6 +16,7 @@ func (e *Explainer) Broker(ctx context.Context, id wire.BrokerID) (wire.Diagnosi
 		return wire.Diagnosis{}, wire.Errorf(wire.BrokerIDNotRegistered, "there is no broker %d", id)
 	}
 	rules := explain.Broker{ClusterBroker: report.Cluster.Brokers[at]}
+	rules.Tiered = slices.ContainsFunc(report.Topics, func(t wire.TopicReport) bool { return t.Tier != nil })
 	if missing := slices.IndexFunc(report.Missing, func(m wire.MissingReport) bool { return m.Broker == id }); missing >= 0 {
 		rules.Missing = report.Missing[missing].Reason
 	}

@@ -26,6 +26,9 @@ func merge(merged *wire.ClusterReport, reports []*wire.BrokerReport, histories [
 				t.Records += part.Records
 				t.Bytes += part.Bytes
 				t.Traffic.Add(part.Traffic)
+				if part.Tier != nil {
+					t.Tier = t.Tier.Plus(*part.Tier)
+				}
 				ends[known] = withEnds(ends[known], t.Partitions, part.Ends)
 			}
 		}

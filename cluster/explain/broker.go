@@ -23,6 +23,7 @@ type Broker struct {
 
 	Missing string             // why the broker has sent no report, or ""
 	Report  *wire.BrokerReport // latest report of the broker, or nil
+	Tiered  bool               // the cluster has tiered topics
 }
 
 // Diagnose explains whether a broker and its disks work.
@@ -54,6 +55,11 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 	}
 	if f, ok := shortMetadata(&b.ClusterBroker); ok {
 		report(&d, wire.StateWarning, f)
+	}
+	for _, warning := range b.Warnings {
+		if problem, command, ok := TierWarning(warning); ok {
+			add(wire.StateWarning, "Find the cause before the disks fill up:", command, fmt.Sprintf("Broker %d: %s.", b.ID, problem))
+		}
 	}
 	if b.Report != nil {
 		b.checkDisks(add)
@@ -123,8 +129,10 @@ func (b *Broker) checkDisks(add func(state wire.ExplainedState, advice, command 
 				"A shorter retention would hardly help.", "", chain...)
 			continue
 		}
-		add(wire.StateWarning,
-			"Free space on this disk, shorten the retention of large topics, or move partitions to other brokers.",
-			"troupe topic list", chain...)
+		advice := "Free space on this disk, shorten the retention of large topics, or move partitions to other brokers."
+		if b.Tiered {
+			advice += " " + tieredDiskAdvice
+		}
+		add(wire.StateWarning, advice, "troupe topic list", chain...)
 	}
 }

@@ -67,6 +67,7 @@ func (g *Group) Diagnose() wire.Diagnosis {
 // severity says how bad a cause is: 2 is a problem, 1 is a warning, and 0 is harmless.
 var severity = map[wire.LagCause]int{
 	wire.LagUnavailable: 2, wire.LagNoMember: 2, wire.LagMemberAway: 2, wire.LagStalled: 2, wire.LagNotAssigned: 2, wire.LagOpenTransaction: 2,
+	wire.LagStore:       2,
 	wire.LagRebalancing: 1, wire.LagBusyPartition: 1, wire.LagSlow: 1, wire.LagCatchingUp: 1, wire.LagNeverCommitted: 1, wire.LagNotYetCommitted: 1,
 	wire.LagRareCommits: 0,
 }
@@ -174,6 +175,10 @@ func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 		because("No member of the group has subscribed to %s.", shown(p.Topic))
 		f.Advice = "Check the subscriptions of the consumers. If the group no longer reads this topic, the lag has no meaning."
 		f.Command = "troupe group describe " + group + " --members"
+	case wire.LagStore:
+		because("The next records are only in the store of tiered topics, and the leader's last download has failed.")
+		f.Advice = "The consumers retry by themselves. See why the download has failed:"
+		f.Command = fmt.Sprintf("troupe explain partition %s %d", ShellWord(p.Topic), p.Partition)
 	case wire.LagOpenTransaction:
 		because("An open transaction begins at offset %s. Consumers with isolation.level=read_committed wait for its end.",
 			grouped(int64(p.Stable)))

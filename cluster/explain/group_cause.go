@@ -84,6 +84,8 @@ func (g *Group) cause(p *wire.PartitionProgress) wire.LagCause {
 		return wire.LagMemberAway
 	case p.Stable != wire.NoOffset && p.Offset >= p.Stable && p.Stable < p.End:
 		return wire.LagOpenTransaction
+	case p.StoreFails:
+		return wire.LagStore
 	}
 	return lagOfReader
 }

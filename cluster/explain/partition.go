@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,6 +27,8 @@ type Partition struct {
 	Damaged   []wire.BrokerID     // replicas with damaged records
 	Refilling []wire.BrokerID     // replicas that lack records which they had confirmed, and copy the records from the leader again
 	Restoring bool                // the replicas are filling their logs from a backup
+	Tiered    bool
+	Doubted   bool // the leader has to compare the metadata with the store before it serves clients
 }
 
 // Diagnose explains whether clients can use the partition, whether all replicas are in sync, and whether it is slow.
@@ -40,6 +43,10 @@ func (p *Partition) Diagnose() wire.Diagnosis {
 	case p.Unavailable():
 		d.Summary = "Clients cannot use " + name + "."
 		add(wire.StateProblem, p.unavailable())
+	case p.Doubted:
+		d.Summary = "Clients cannot use " + name + "."
+		add(wire.StateProblem, p.doubted())
+		return d
 	case len(missing) > 0 && p.InSync() < p.MinISR:
 		d.Summary = fmt.Sprintf("Producers with acks=all cannot write to %s.", name)
 		for _, id := range missing {
@@ -64,6 +71,10 @@ func (p *Partition) Diagnose() wire.Diagnosis {
 	}
 	if d.Summary == "" && len(d.Findings) > 0 {
 		d.Summary = "Consumers can read " + name + ", but producers have to wait, or get errors."
+	}
+	if !p.Unavailable() {
+		summary := p.checkTier(add)
+		d.Summary = cmp.Or(d.Summary, summary)
 	}
 	if d.Summary == "" {
 		d.Summary = fmt.Sprintf("%s is fine: broker %d leads it, and %s in sync.", name, p.Leader, inSync(p.InSync()))

@@ -61,6 +61,7 @@ func Measure(p *wire.PartitionProgress, next *wire.AppendTime) {
 		return
 	}
 	p.Lag = max(int64(p.End-p.Offset), 0)
+	p.StoreFails = next.Tier != nil && next.Tier.FetchProblem != "" && max(p.Offset, p.LogStart) < next.Tier.LocalStart
 	p.Deleted = max(int64(p.LogStart-p.Offset), 0)
 	switch {
 	case p.Lag == 0:

@@ -40,6 +40,9 @@ func (p *Partition) disk(b *wire.ClusterBroker) (f wire.Finding, bad bool) {
 	case wire.DiskFull:
 		f.Chain = []string{fmt.Sprintf("There is no free space on %s, so the replica takes no more records.", where)}
 		f.Advice = "Free space on this disk, for example with a shorter retention.ms, or enlarge the disk."
+		if p.Tiered {
+			f.Advice = "Free space on this disk, or enlarge the disk. " + tieredDiskAdvice
+		}
 	case wire.DiskSlow:
 		f.Chain = []string{fmt.Sprintf("A write takes %s on %s.", s.Sync.Round(10*time.Millisecond), where)}
 		f.Advice = "Find out whether this disk begins to fail, or whether another program uses it, too."

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/explain"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -21,6 +22,7 @@ type Cluster struct {
 
 	Balance *wire.Balance      // nil if it is unknown
 	Backups *wire.BackupStatus // nil if it is unknown
+	Probes  []wire.StoreProbe
 	Now     time.Time
 }
 
@@ -53,6 +55,7 @@ type Topic struct {
 	MinISR          int // min.insync.replicas; 0 if it is unknown
 	Offline         []int32
 	UnderReplicated []int32
+	Tiered          bool
 }
 
 // Reports reports whether at least one broker has described its machine.
@@ -85,6 +88,7 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 	if c.Backups != nil {
 		findings = append(findings, checkBackups(c.Backups, len(c.Topics), c.Now)...)
 	}
+	findings = append(findings, checkStore(c)...)
 	if c.To > c.From {
 		findings = append(findings, Finding{
 			Subject: "versions", Problem: fmt.Sprintf("all brokers have a new version, but the metadata version is still %d instead of %d", c.From, c.To),
@@ -129,6 +133,9 @@ func checkBroker(b *Broker, remote bool) (findings []Finding) {
 func findingOfWarning(broker, warning string) Finding {
 	if f, ok := findingOfSetting(broker, warning); ok {
 		return f
+	}
+	if problem, command, ok := explain.TierWarning(warning); ok {
+		return Finding{Subject: broker, Problem: problem, Mend: command}
 	}
 	f := Finding{Subject: broker, Problem: warning, Mend: "troupe cluster secure --dry-run", Advice: true}
 	switch {

@@ -19,6 +19,7 @@ type Machine struct {
 	Clock   wire.ClockState
 	Disks   []Disk
 	Strays  []wire.Stray
+	Tiered  bool // the broker may have replicas of tiered topics
 }
 
 // Disk has the facts about a log directory and about its file system.
@@ -74,7 +75,7 @@ func CheckMachine(m *Machine) (findings []Finding) {
 		})
 	}
 	for i := range m.Disks {
-		findings = append(findings, checkDisk(&m.Disks[i])...)
+		findings = append(findings, checkDisk(&m.Disks[i], m.Tiered)...)
 		if at := slices.IndexFunc(m.Disks[:i], func(d Disk) bool { return d.Device != 0 && d.Device == m.Disks[i].Device }); at >= 0 {
 			findings = append(findings, Finding{
 				Subject: m.Disks[i].Path, Problem: "the directory is on the same disk as " + m.Disks[at].Path + ", so it adds neither speed nor safety",
@@ -97,7 +98,7 @@ func CheckMachine(m *Machine) (findings []Finding) {
 	return findings
 }
 
-func checkDisk(d *Disk) (findings []Finding) {
+func checkDisk(d *Disk, tiered bool) (findings []Finding) {
 	add := func(f Finding) {
 		f.Subject = d.Path
 		findings = append(findings, f)
@@ -129,10 +130,15 @@ func checkDisk(d *Disk) (findings []Finding) {
 		})
 	}
 	if d.Total > 0 && d.Free < d.Total/100*enoughSpace {
-		add(Finding{
+		f := Finding{
 			Problem: fmt.Sprintf("only %d MB (%d %%) of the disk are free; a broker refuses records when the disk is full", d.Free>>20, d.Free*100/d.Total),
 			Mend:    "troupe cluster config set log.retention.bytes=10GB",
-		})
+		}
+		if tiered { // log.retention.bytes would delete the history in the store
+			f.Problem += "; the local retention limits tiered topics while their uploads work, and retention.bytes limits any other topic"
+			f.Mend = "troupe cluster config set log.local.retention.bytes=10GB"
+		}
+		add(f)
 	}
 	if d.Sync > slowSync {
 		add(Finding{

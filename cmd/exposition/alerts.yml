@@ -57,7 +57,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Broker {{ $labels.instance }} refuses records, because a disk is full.
-          description: Delete records or topics, shorten retention.ms, or move partitions to other brokers.
+          description: Delete records or topics, shorten retention.ms (local.retention.ms of a tiered topic), or move partitions to other brokers.
 
       - alert: TroupeConsumerLag
         expr: max by (group, topic) (troupe_group_lag_seconds) > 600
@@ -100,6 +100,15 @@ groups:
         annotations:
           summary: The last backup has failed.
           description: '"troupe backup status" shows the cause. Mend it, and run "troupe backup create".'
+
+      # A segment can have old records when it becomes due. So only a partition that lags without a break counts.
+      - alert: TroupeUploadLags
+        expr: max by (topic) (min_over_time(troupe_tier_upload_lag_seconds[5m])) > 900
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Records of topic {{ $labels.topic }} are not uploaded after {{ $value | humanizeDuration }}.
+          description: They stay on the disks, which can fill up. "troupe topic describe" shows the partitions, and "troupe explain partition" the cause.
 
       - alert: TroupeCertificateExpires
         expr: troupe_certificate_expiry_timestamp_seconds - time() < 604800

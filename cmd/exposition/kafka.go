@@ -53,6 +53,7 @@ func (p *page) kafka(d *data) {
 	p.one("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that this broker cannot use.", float64(offline))
 
 	p.topicCounters(d)
+	p.kafkaTiers(d)
 
 	const connections = "kafka_server_socket_server_metrics_connection_count"
 	p.head(connections, gauge, "Open connections of clients, by protocol: Kafka's or Troupe's own.")

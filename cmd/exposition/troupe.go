@@ -8,7 +8,7 @@ func (p *page) troupe(d *data) {
 	p.offsets(d, "troupe_partition_high_watermark", "Consumers can read the records below this offset.",
 		func(f *wire.PartitionFigures) int64 { return int64(f.HighWatermark) })
 	p.offsets(d, "troupe_partition_log_start_offset", "Offset of the first record.", func(f *wire.PartitionFigures) int64 { return int64(f.Start) })
-	p.offsets(d, "troupe_partition_size_bytes", "Bytes of the log.", func(f *wire.PartitionFigures) int64 { return f.Bytes })
+	p.offsets(d, "troupe_partition_size_bytes", "Bytes of the log on disk.", func(f *wire.PartitionFigures) int64 { return f.Bytes })
 
 	ofTopic := make([]string, len(d.Topics))
 	for i := range d.Topics {
@@ -46,6 +46,7 @@ func (p *page) troupe(d *data) {
 		p.backups(&d.backups)
 	}
 	p.disks(d)
+	p.tiers(d)
 	p.groupLag(d)
 	p.shareGroups(d)
 }

@@ -70,7 +70,8 @@ func isOfLibrary(name string) bool {
 func figuresOfEveryKind(context.Context) *wire.Figures {
 	return &wire.Figures{
 		Broker: 1, Controller: true, Brokers: []wire.Broker{{ID: 1}}, Disks: []wire.Disk{{Path: "/a"}},
-		Partitions: []wire.PartitionFigures{{Topic: "orders", Leader: 1, Known: true}},
+		Partitions: []wire.PartitionFigures{{Topic: "orders", Leader: 1, Known: true, Tier: new(wire.TierStatus)}},
+		Tiers:      &wire.TierFigures{Topics: []wire.TierTraffic{{Topic: "orders"}}},
 		Topics:     []wire.TopicFigures{{Topic: "orders", Leads: true}},
 		Cluster:    []wire.TopicLeaders{{Topic: "orders"}},
 		Groups: []wire.GroupFigures{

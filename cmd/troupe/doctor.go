@@ -29,6 +29,7 @@ type doctorJSON struct {
 	Checked      []string            `json:"checked"`       // partMachine, partMachines, partCluster
 	Findings     []doctorFindingJSON `json:"findings"`
 	LastBackup   *backupJSON         `json:"last_backup,omitempty"`
+	Store        string              `json:"remote_storage,omitempty"` // remote.storage.url, if it works for all running brokers
 
 	now time.Time // for the age of LastBackup
 }
@@ -62,6 +63,8 @@ checks the machines of the running brokers: open files, memory, the clock, and t
 brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
 brokers have set aside, with their sizes, the settings that a broker objects to, and empty or overloaded brokers.
 It shows the age of the last good backup, and finds a schedule of backups that fails.
+If the brokers have a remote.storage.url, each of them puts, gets, lists and deletes a small object there. This also
+shows whether they all use the same store.
 
 Each problem comes with a command, or with a line for a configuration. The exit code is 1 if something needs mending.
 Advice does not change the exit code.
@@ -119,6 +122,7 @@ it writes and removes a small file in each data directory.`,
 // diagnose also checks the machines of the brokers.
 func diagnose(machine *doctor.Machine, cluster *doctor.Cluster, remote bool) (checked []string, found []doctor.Finding) {
 	if machine != nil {
+		machine.Tiered = machine.Tiered || cluster != nil && cluster.Tiered()
 		checked, found = append(checked, partMachine), append(found, doctor.CheckMachine(machine)...)
 	}
 	if cluster != nil && remote && cluster.Reports() {
@@ -135,6 +139,9 @@ func reportFindings(cmd *cobra.Command, asJSON bool, checked []string, found []d
 	result := doctorJSON{NeedsMending: doctor.NeedsMending(found), Checked: checked, Findings: []doctorFindingJSON{}}
 	if cluster != nil && cluster.Backups != nil {
 		result.LastBackup, result.now = newBackupStatusJSON(cluster.Backups).Last, cluster.Now
+	}
+	if cluster != nil {
+		result.Store = cluster.WorkingStore()
 	}
 	for _, f := range found {
 		result.Findings = append(result.Findings, doctorFindingJSON(f))
@@ -173,6 +180,9 @@ func printFindings(w io.Writer, result *doctorJSON) error {
 	}
 	if b := result.LastBackup; b != nil {
 		fmt.Fprintf(&out, "last good backup: %s, %s old\n", printable(b.ID), sinceText(b.Time, result.now))
+	}
+	if result.Store != "" {
+		fmt.Fprintf(&out, "tiered storage: all running brokers can put, get, list and delete objects in %s\n", printable(result.Store))
 	}
 	checked := strings.Join(result.Checked, " and ")
 	if problems == 0 {
@@ -225,6 +235,9 @@ func examineCluster(ctx context.Context, bootstrap string, remote bool, now time
 		if found.Backups, err = c.BackupStatus(ctx); err != nil && !errors.Is(err, client.ErrUnsupportedVersion) {
 			note(ctx, "the backups were not checked: %v", err)
 		}
+		if found.Probes, err = c.ProbeStore(ctx); err != nil && found.Tiered() {
+			note(ctx, "the store of tiered topics was not checked: %v", err)
+		}
 		return nil
 	})
 	return found, err
@@ -247,6 +260,7 @@ func readMachines(ctx context.Context, c *client.Client, cluster *doctor.Cluster
 			continue
 		}
 		machine := doctor.Machine{Files: r.Host.Files, Memory: r.Host.Memory, Limited: r.Host.Limited, Clock: r.Host.Clock, Strays: r.Strays}
+		machine.Tiered = cluster.Tiered()
 		for _, d := range r.Disks {
 			if d.Err == nil { // a disk with an error is in the field Troubles of the broker already
 				machine.Disks = append(machine.Disks, doctor.Disk{Path: d.Path, FileSystem: d.FileSystem, Total: d.Total, Free: d.Free, Sync: d.Sync})
@@ -320,7 +334,7 @@ func examineTopics(ctx context.Context, c *client.Client) (found []doctor.Topic,
 		return nil, err
 	}
 	for i, t := range topics {
-		one := doctor.Topic{Name: t.Name}
+		one := doctor.Topic{Name: t.Name, Tiered: strings.EqualFold(valueOf(configs[i].Entries, "remote.storage.enable"), "true")}
 		for _, p := range t.Partitions {
 			switch {
 			case p.Unavailable:

@@ -83,7 +83,7 @@ func newExplainPartition(bootstrap *string) *cobra.Command {
 		Short: "Say why a partition is offline, under-replicated or slow",
 		Long: `Partition says whether clients can use a partition, whether all its replicas are in sync, and if not, why.
 It also says what happens if one of the brokers fails now: which replica leads next, and whether producers
-with acks=all can continue.`,
+with acks=all can continue. For a tiered topic, it says why an upload stands still, or why downloads fail.`,
 		Example: "  troupe explain partition orders 0\n  troupe explain partition orders 0 --json | jq -r .state",
 		Args:    exactly("TOPIC", "PARTITION"),
 

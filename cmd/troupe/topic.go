@@ -42,6 +42,8 @@ type partitionJSON struct {
 	LogStartOffset int64   `json:"log_start_offset"` // -1 if unknown
 	HighWatermark  int64   `json:"high_watermark"`   // -1 if unknown
 
+	Tier *tierJSON `json:"tier,omitempty"` // only for a tiered partition whose leader has answered
+
 	unavailable, underReplicated bool
 }
 
@@ -195,7 +197,10 @@ func newTopicDescribe(std streams, bootstrap *string) *cobra.Command {
 		Long: `Describe shows the partitions of topics with their leaders, replicas and offsets, and the configuration that
 was set for them. Without a name it shows every topic.
 
-If transactions are open, a second table shows the offsets at which consumers wait for them, and the waiting groups.`,
+For a tiered topic, a further table shows the bytes on the leader's disk and in the store, and the lag of the upload:
+the size and the age of the records that should be uploaded by now.
+
+If transactions are open, a further table shows the offsets at which consumers wait for them, and the waiting groups.`,
 		Example: "  troupe topic describe access-log\n  troupe topic describe --json",
 		Args:    cobra.ArbitraryArgs,
 
@@ -256,6 +261,9 @@ func printTopic(cmd *cobra.Command, topic topicJSON) error {
 		rows = append(rows, row)
 	}
 	if err := writeFacts(cmd.OutOrStdout(), facts, partitionHeader(outdated(topic), moving(topic)), rows); err != nil {
+		return err
+	}
+	if err := printTiers(cmd.OutOrStdout(), &topic); err != nil {
 		return err
 	}
 	return printOpenTransactions(cmd, topic.OpenTransactions)
@@ -349,7 +357,7 @@ partitions, new records of a key may go to another partition than its old record
 
 // state returns "healthy", or the most important problem of a topic.
 func state(topic topicJSON) string {
-	unavailable, leaderless, under := 0, 0, 0
+	unavailable, leaderless, under, stalled := 0, 0, 0, 0
 	for _, p := range topic.Partitions {
 		if p.unavailable {
 			unavailable++
@@ -360,6 +368,9 @@ func state(topic topicJSON) string {
 		if p.underReplicated {
 			under++
 		}
+		if p.Tier != nil && p.Tier.Stalled {
+			stalled++
+		}
 	}
 	switch {
 	case outdated(topic):
@@ -368,6 +379,8 @@ func state(topic topicJSON) string {
 		return fmt.Sprintf("%d without leader", leaderless)
 	case under > 0:
 		return fmt.Sprintf("%d under-replicated", under)
+	case stalled > 0:
+		return fmt.Sprintf("%d not uploading", stalled)
 	}
 	return "healthy"
 }

@@ -148,7 +148,7 @@ func byLeader(topics []topicJSON) map[int32][]ledPartition {
 	return led
 }
 
-// fetchOffsetRanges adds the log start offset and the high watermark. AppendTimes returns them together with append times,
+// fetchOffsetRanges adds the log start offset, the high watermark and the tier. AppendTimes returns them together with append times,
 // which are not needed here. The two offsets stay unknown if the broker does not answer.
 func fetchOffsetRanges(ctx context.Context, c *client.Client, partitions []ledPartition) error {
 	short, cancel := context.WithTimeout(ctx, offsetTimeout)
@@ -168,6 +168,7 @@ func fetchOffsetRanges(ctx context.Context, c *client.Client, partitions []ledPa
 	for i, t := range times {
 		if t.Err == nil {
 			partitions[i].LogStartOffset, partitions[i].HighWatermark = int64(t.LogStartOffset), int64(t.HighWatermark)
+			partitions[i].Tier = newTierJSON(t.Tier)
 		}
 	}
 	return nil

@@ -164,6 +164,19 @@ func (cl *Client) Report(ctx context.Context, topics, groups int) (*Report, erro
 	return reply, nil
 }
 
+// StoreProbe is the result of a broker's test of its remote.storage.url.
+type StoreProbe = wire.StoreProbe
+
+// ProbeStore makes every broker put, get, list and delete a small object in the store of tiered topics. It returns a
+// result for each broker, or none if the broker that gets the request is too old for tiered storage.
+func (cl *Client) ProbeStore(ctx context.Context) ([]StoreProbe, error) {
+	var reply wire.ClusterReport
+	if err := cl.askWithRetries(ctx, wire.KindClusterReport, &wire.ClusterReportRequest{Probe: true}, &reply); err != nil {
+		return nil, fmt.Errorf("test the store of tiered topics: %w", err)
+	}
+	return reply.Probes, nil
+}
+
 // Event is something that happened to a broker, to partitions or to a group, such as the loss of a broker.
 type Event = wire.Event
 

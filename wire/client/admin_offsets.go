@@ -19,7 +19,12 @@ type AppendTime struct {
 	Age            time.Duration // time since Appended, by the clock of the broker
 	LogStartOffset Offset        // -1 if Err is set
 	HighWatermark  Offset        // -1 if Err is set
+	Tier           *TierStatus   // nil if the topic is not tiered, or if Err is set
 }
+
+// TierStatus describes the local and the remote records of a tiered partition, and its upload. Problem and FetchProblem
+// are always empty, since they name the store. ExplainPartition shows them.
+type TierStatus = wire.TierStatus
 
 // AppendTimes returns when the records at these offsets were appended, by the clocks of the brokers. For a deleted record it returns the
 // time of the first record that is left. The results are in the order of the arguments. For a partition without a leader it retries for a
@@ -44,6 +49,7 @@ func (cl *Client) AppendTimes(ctx context.Context, at ...GroupOffset) ([]AppendT
 				got := &reply.Partitions[n]
 				times[i] = AppendTime{
 					Err: got.Err, Appended: got.Appended, Age: got.Age, LogStartOffset: got.LogStartOffset, HighWatermark: got.HighWatermark,
+					Tier: got.Tier,
 				}
 				errs[n] = got.Err
 			}

@@ -32,6 +32,11 @@ type topicPage struct {
 	Typed    string // refused value that the user has typed for the key in Editing, or ""
 }
 
+// Tiered reports whether a leader has described the topic as tiered.
+func (p topicPage) Tiered() bool {
+	return p.Report.Tier != nil || slices.ContainsFunc(p.Rows, func(row partitionRow) bool { return row.Tier != nil })
+}
+
 // topicFrame has what all pages of a topic show.
 type topicFrame struct {
 	frame

@@ -19,21 +19,39 @@ type topicsPage struct {
 	Sort    string
 	Columns []column[wire.TopicReport]
 	Topics  []*wire.TopicReport
-	All     int // all topics
-	LeftOut int // topics whose traffic is unknown, because there are too many
+	All     int  // all topics
+	LeftOut int  // topics whose traffic is unknown, because there are too many
+	Tiered  bool // the cluster has a tiered topic
 	Pager   pager
 	New     newTopic
 }
 
 var topicColumns = []column[wire.TopicReport]{
 	{Key: "name", Name: "Name"},
-	{Key: "state", Name: "State", value: func(t *wire.TopicReport) int64 { return int64(t.Offline)<<32 | int64(t.UnderReplicated) }},
+	{Key: "state", Name: "State", value: badness},
 	{Key: "in", Name: "Records in", value: func(t *wire.TopicReport) int64 { return t.Traffic.RecordsIn }},
 	{Key: "bytesin", Name: "Bytes in", value: func(t *wire.TopicReport) int64 { return t.Traffic.BytesIn }},
 	{Key: "bytesout", Name: "Bytes out", value: func(t *wire.TopicReport) int64 { return t.Traffic.BytesOut }},
 	{Key: "records", Name: "Records", value: func(t *wire.TopicReport) int64 { return t.Records }},
 	{Key: "size", Name: "Size", Note: "of the leaders' logs, without the other replicas", value: func(t *wire.TopicReport) int64 { return t.Bytes }},
+	{Key: "remote", Name: "Remote size", Note: "of the records in the store of tiered topics", value: remoteBytes},
 	{Key: "partitions", Name: "Partitions", value: func(t *wire.TopicReport) int64 { return int64(t.Partitions) }},
+}
+
+// badness orders topics by their offline partitions, then by under-replicated ones, and then by whether an upload stands still.
+func badness(t *wire.TopicReport) int64 {
+	n := int64(t.Offline)<<32 | int64(t.UnderReplicated)<<1
+	if t.Tier != nil && t.Tier.Stalled > 0 {
+		n++
+	}
+	return n
+}
+
+func remoteBytes(t *wire.TopicReport) int64 {
+	if t.Tier == nil {
+		return 0
+	}
+	return t.Tier.RemoteBytes
 }
 
 // newTopic has the fields of the form that creates a topic, as the user has typed them.
@@ -52,6 +70,7 @@ func (c *Console) renderTopics(w http.ResponseWriter, r *http.Request, status in
 	page := topicsPage{frame: c.frame(r, "Topics · Troupe"), Filter: query.Get("filter"), Sort: query.Get("sort"), New: form}
 	if report := c.source.Observe(r.Context()); report != nil {
 		page.All, page.LeftOut = len(report.Topics), report.TopicsLeftOut
+		page.Tiered = slices.ContainsFunc(report.Topics, func(t wire.TopicReport) bool { return t.Tier != nil })
 		page.Topics = selectTopics(report.Topics, page.Filter, page.Sort)
 	}
 	page.Pager = newPager(r, len(page.Topics))
@@ -63,6 +82,9 @@ func (c *Console) renderTopics(w http.ResponseWriter, r *http.Request, status in
 		})
 	}
 	page.Columns = linkColumns(topicColumns, "/topics", page.Filter, cmp.Or(page.Sort, "name"))
+	if !page.Tiered {
+		page.Columns = slices.DeleteFunc(page.Columns, func(c column[wire.TopicReport]) bool { return c.Key == "remote" })
+	}
 	c.render(w, status, "topics.html", page)
 }
 

@@ -23,6 +23,8 @@ type Backend interface {
 	Observe(ctx context.Context) *wire.ClusterReport
 	// Events returns the latest events of the cluster, newest first.
 	Events(ctx context.Context) []wire.Event
+	// ProbeStore makes every broker test the store of tiered topics.
+	ProbeStore(ctx context.Context) []wire.StoreProbe
 	ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList
 	RemoveBroker(ctx context.Context, req wire.RemoveBroker) (wire.RemovedBroker, error)
 	// Balance returns the shares of the brokers and the moves of the planner. Callers must not change the answer.

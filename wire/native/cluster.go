@@ -35,6 +35,9 @@ func (c *call) clusterReport(ctx context.Context, req *wire.ClusterReportRequest
 		report.Events = c.backend.Events(ctx)
 		report.Events = report.Events[:min(req.Events, len(report.Events))]
 	}
+	if req.Probe {
+		report.Probes = c.backend.ProbeStore(ctx)
+	}
 	return report
 }
 

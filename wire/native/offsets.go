@@ -58,10 +58,16 @@ func (c *conn) offsetForEpoch(f wire.Frame, admitted int) {
 }
 
 func (c *call) appendTimes(ctx context.Context, req *wire.AppendTimesRequest) wire.Message {
-	return &wire.AppendTimesReply{Partitions: rights.EachTopic(c.client, req.Partitions,
+	times := rights.EachTopic(c.client, req.Partitions,
 		func(q *wire.AppendTimeQuery) wire.TopicID { return q.Topic },
 		func(allowed []wire.AppendTimeQuery) []wire.AppendTime { return c.forwarder.AppendTimes(ctx, allowed) },
-		func(err error) wire.AppendTime { return wire.AppendTime{Err: err} })}
+		func(err error) wire.AppendTime { return wire.AppendTime{Err: err} })
+	for i := range times {
+		if tier := times[i].Tier; tier != nil { // the errors name the store, and this client may only describe the topic
+			tier.Problem, tier.FetchProblem = "", ""
+		}
+	}
+	return &wire.AppendTimesReply{Partitions: times}
 }
 
 // each returns the result of find for each element of a list.

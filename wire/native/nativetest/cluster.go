@@ -49,6 +49,9 @@ func (b *Broker) Observe(ctx context.Context) *wire.ClusterReport {
 // Events returns no events.
 func (b *Broker) Events(context.Context) []wire.Event { return nil }
 
+// ProbeStore tests nothing, since the broker has no tiered topics.
+func (b *Broker) ProbeStore(context.Context) []wire.StoreProbe { return nil }
+
 // ListActors lists no actors.
 func (b *Broker) ListActors(context.Context, *wire.ListActors) *wire.ActorList {
 	return new(wire.ActorList)
