@@ -94,6 +94,9 @@ func (b *Broker) ListActors(ctx context.Context, q *wire.ListActors) *wire.Actor
 // Events returns the last events of the cluster, the latest one first.
 func (b *Broker) Events(ctx context.Context) []wire.Event { return b.observer.Events(ctx) }
 
+// ProbeStore makes every broker test the store of tiered topics.
+func (b *Broker) ProbeStore(ctx context.Context) []wire.StoreProbe { return b.observer.ProbeStore(ctx) }
+
 // GroupProgress describes a group, and explains why it is behind. The result names only resources for which sees returns
 // true.
 func (b *Broker) GroupProgress(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error) {
@@ -236,7 +239,19 @@ func (b *Broker) warnings() []string {
 	if loss := b.lossWarning.Load(); loss != nil {
 		warnings = append(warnings, *loss)
 	}
+	if stall := b.tierWarning.Load(); stall != nil && *stall != "" {
+		warnings = append(warnings, *stall)
+	}
 	return warnings
+}
+
+// watchUploads renews the warning about stalled uploads until the broker stops. A heartbeat must not wait for the disk,
+// so it takes the stored warning.
+func (b *Broker) watchUploads() {
+	b.sys.Every(wire.SampleTime, func() {
+		warning := b.tiers.Warning()
+		b.tierWarning.Store(&warning)
+	})
 }
 
 // MetadataWarnings returns whether this broker's metadata log lacks entries or votes, or did so recently, in sentences.

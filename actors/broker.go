@@ -60,6 +60,7 @@ type Broker struct {
 	quorum           atomic.Pointer[wire.Quorum]
 	uncleanElections atomic.Int64           // in the cluster, since this process has started
 	lossWarning      atomic.Pointer[string] // see replica.HostConfig
+	tierWarning      atomic.Pointer[string] // see watchUploads
 	ignoredKeys      wire.LogLimit          // limits the log lines about keys without effect
 	// Broker.reports has the last report of each broker. This broker receives reports only while it is the controller.
 	reports atomic.Pointer[map[wire.BrokerID]controller.Report]
@@ -175,6 +176,7 @@ func Start(ctx context.Context, cfg Config, deps Dependencies) (*Broker, error) 
 	b.membership.SendHeartbeat()
 	b.sys.Go(b.partitions.CleanUp)
 	b.sys.Go(b.observer.Sample)
+	b.sys.Go(b.watchUploads)
 	return b, nil
 }
 
@@ -293,7 +295,7 @@ func (b *Broker) describe(deps Dependencies) {
 		deps.Connections = func(*wire.ListClients) *wire.ClientList { return new(wire.ClientList) }
 	}
 	b.observer = observer.New(observer.Config{
-		Sys: b.sys, Partitions: b.partitions, Dirs: deps.Dirs, Offline: cfg.Offline,
+		Sys: b.sys, Partitions: b.partitions, Dirs: deps.Dirs, Offline: cfg.Offline, Tiers: b.tiers,
 		Clients: cmp.Or(deps.Clients, new(wire.ClientActivity)), Connections: deps.Connections,
 		Groups: b.groups.Reports,
 		Shares: func(ctx context.Context, id wire.GroupID) ([]wire.SharedPartition, error) {

@@ -83,6 +83,9 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 				h.addRestoring(name, n)
 			} else if p, ok := image.Partition(topic.ID, n); ok {
 				h.checkPartition(name, n, &p, needed)
+				if !p.Unavailable() && image.TierDoubted(topic.ID, n) {
+					h.addDoubted(name, n)
+				}
 				racks.addPartition(name, n, &p, needed)
 			}
 		}
@@ -217,6 +220,13 @@ func (h *health) addRestoring(topic string, number int32) {
 	h.Healthy, h.Offline = false, h.Offline+1
 	h.add(becauseOffline, "%s/%d is being restored", topic, number)
 	h.advise(becauseOffline, "\"troupe backup status\" shows how far the restore has come")
+}
+
+// addDoubted counts a tiered partition whose leader serves no clients yet after a recovery of the cluster.
+func (h *health) addDoubted(topic string, number int32) {
+	h.Healthy, h.Offline = false, h.Offline+1
+	h.add(becauseOffline, "%s/%d cannot be used until its leader has compared the recovered metadata with tiered storage", topic, number)
+	h.advise(becauseOffline, "if this lasts, see why: troupe explain partition %s %d", topic, number)
 }
 
 func (h *health) checkPartition(topic string, number int32, p *wire.Partition, needed int) {

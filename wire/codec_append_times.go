@@ -26,7 +26,7 @@ type AppendTime struct {
 	LogStartOffset Offset
 	HighWatermark  Offset
 	Leader         LeaderHint
-	Tier           *TierStatus // nil unless the topic is tiered
+	Tier           *TierStatus // only for a tiered topic, and an offset below the local start or above the high watermark
 }
 
 func (m *AppendTimesRequest) fields(c *codec) { list(c, &m.Partitions) }

@@ -14,12 +14,12 @@ type TierStatus struct {
 	PendingBytes   int64         // size of the records on disk that are not uploaded
 	LagBytes       int64         // size of those among them that should be uploaded by now
 	LagSegments    int64         // number of segments with such records
-	Lag            time.Duration // age of the oldest such record; 0 without one
+	Lag            time.Duration // how long the oldest such record has waited; 0 without one
 	GarbageBytes   int64         // size of the objects that wait for their deletion
 	GarbageObjects int64
 	Stall          TierStall
 	Problem        string // the error that causes the stall, or ""
-	FetchProblem   string // the error of the last download, or "" if it has succeeded
+	FetchProblem   string // the error of a download in the last minute, or ""
 }
 
 // TierStall is the reason why a leader does not upload.

@@ -3,12 +3,10 @@ package wire
 import "time"
 
 // Stalled reports whether a fault stops the upload. A limit that an operator has set is no fault. Neither is a
-// transaction that delays the upload only for a short time.
+// short wait for a transaction or for the store.
 func (s *TierStatus) Stalled() bool {
-	if s.Stall == TierTransaction {
-		return s.Lag >= time.Minute
-	}
-	return s.Stall != TierRuns && s.Stall != TierCopyDisabled && s.Stall != TierThrottled
+	intended := s.Stall == TierRuns || s.Stall == TierCopyDisabled || s.Stall == TierThrottled
+	return !intended && (s.Problem != "" || s.Lag >= time.Minute)
 }
 
 // Text returns a few words about an upload, for a table.
@@ -19,11 +17,11 @@ func (s TierStall) Text() string {
 	case TierTransaction:
 		return "waits for a transaction"
 	case TierStore:
-		return "store fails"
+		return "waits for the store"
 	case TierController:
 		return "waits for the controller"
 	case TierLog:
-		return "log is unreadable"
+		return "waits for the disk"
 	default:
 		return string(s)
 	}

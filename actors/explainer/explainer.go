@@ -199,6 +199,8 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 		Partition: state, Topic: name, Number: number, MinISR: image.MinISR(topic.ID, number),
 		Brokers: e.Cluster().Brokers, Missing: report.Missing, Reports: report.Brokers, Restoring: image.Unfilled(topic.ID, number),
 	}
+	head, tiered := image.Tier(wire.TopicPartition{Topic: topic.ID, Partition: number})
+	rules.Tiered, rules.Doubted = tiered, head.Doubted
 	// This broker's metadata is newer than the report of the cluster. But only the report has the disk problems of all brokers,
 	// because brokers send them only to the controller.
 	for i := range rules.Brokers {
@@ -222,7 +224,7 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 		}
 	}
 	d := rules.Diagnose()
-	if !state.Unavailable() {
+	if !state.Unavailable() && !rules.Doubted {
 		for _, id := range state.Replicas {
 			if !slices.Contains(state.Offline, id) {
 				d.Outlooks = append(d.Outlooks, failureOf(id, &report.Cluster).partition(image, topic, number))

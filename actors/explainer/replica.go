@@ -19,7 +19,7 @@ const stateTime = time.Second
 // the other replicas.
 func (e *Explainer) replicaState(q *wire.ReplicaQuery) *wire.ReplicaState {
 	image := e.Sys.Image.Load()
-	s := &wire.ReplicaState{Broker: e.Sys.Self, End: wire.NoOffset}
+	s := &wire.ReplicaState{Broker: e.Sys.Self, End: wire.NoOffset, Tier: e.Replicas.TierStatus(q.Topic, q.Partition)}
 	if p := e.Replicas.Find(q.Topic, q.Partition); p != nil {
 		if log := p.Log(); log != nil {
 			s.End = log.EndOffset()

@@ -14,7 +14,7 @@ func (o *Observer) Figures(ctx context.Context) *wire.Figures {
 	image := o.Sys.Image.Load()
 	f := &wire.Figures{
 		Broker: o.Sys.Self, Controller: image.Controller() == o.Sys.Self, Brokers: image.Brokers(), Quorum: o.Quorum(),
-		Topics: o.Partitions.TopicFigures(), Disks: o.disks(),
+		Topics: o.Partitions.TopicFigures(), Disks: o.disks(), Tiers: o.Tiers.Collect(),
 	}
 	if f.Controller {
 		f.UncleanElections = o.UncleanElections()
@@ -44,7 +44,7 @@ func (o *Observer) Figures(ctx context.Context) *wire.Figures {
 				all.Replicas = len(p.Replicas)
 			}
 			all.Elections += int64(p.LeaderEpoch) + 1
-			if f.Controller && p.Unavailable() {
+			if f.Controller && (p.Unavailable() || image.TierDoubted(topic.ID, number)) {
 				f.Offline++
 			}
 		}
@@ -71,6 +71,7 @@ func (o *Observer) partition(topic string, id wire.TopicID, number int32, p *wir
 	if view := o.Partitions.View(id, number); view != nil {
 		f.Known, f.Start, f.HighWatermark, f.LastStable = true, view.Start, view.HighWatermark, view.LastStable
 		f.LogEnd, f.Bytes = view.Log.EndOffset(), view.Log.Size()
+		f.Tier = o.Partitions.TierStatus(id, number)
 	}
 	return f
 }

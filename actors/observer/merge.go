@@ -138,9 +138,15 @@ func measureMove(m *wire.Move, number int, reports []*wire.BrokerReport) {
 	}
 }
 
+// surveyed is the metadata that survey reads.
+type surveyed interface {
+	wire.View
+	TierDoubted(topic wire.TopicID, partition int32) bool
+}
+
 // survey adds facts from the metadata to a report of the cluster: the topics, the number of partitions of each broker, and the
 // partitions that are being reassigned or have a problem. It returns the ids of the partitions in merged.Moves.
-func survey(merged *wire.ClusterReport, view wire.View) (moving []wire.TopicPartition) {
+func survey(merged *wire.ClusterReport, view surveyed) (moving []wire.TopicPartition) {
 	names := view.TopicNames()
 	merged.Topics = make([]wire.TopicReport, 0, len(names))
 	placed := make(map[wire.BrokerID]*wire.PlacedPartitions)
@@ -165,7 +171,7 @@ func survey(merged *wire.ClusterReport, view wire.View) (moving []wire.TopicPart
 			for _, id := range p.Replicas {
 				on(id).Replicas++
 			}
-			offline, under := !ok || p.Unavailable(), p.UnderReplicated()
+			offline, under := !ok || p.Unavailable() || view.TierDoubted(topic.ID, number), p.UnderReplicated()
 			if offline {
 				t.Offline++
 			}

@@ -42,6 +42,7 @@ const (
 type Config struct {
 	Sys        *system.System
 	Partitions *replica.Partitions
+	Tiers      Tiers
 	Dirs       []*storage.Dir
 	Offline    []string // paths of the log directories whose disks are not mounted
 	Clients    *wire.ClientActivity
@@ -89,6 +90,9 @@ func New(cfg Config) *Observer {
 	}))
 	cfg.Sys.Forwards.Handle(wire.KindListClients, system.Answering(func(_ context.Context, q *wire.ListClients) (wire.Message, error) {
 		return o.Connections(q), nil
+	}))
+	cfg.Sys.Forwards.Handle(wire.KindProbeStore, system.Answering(func(ctx context.Context, q *wire.ProbeStore) (wire.Message, error) {
+		return o.Tiers.Probe(ctx, q), nil
 	}))
 	return o
 }

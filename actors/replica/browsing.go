@@ -92,6 +92,7 @@ func (b *browsing) partition(r *wire.BrowseRange) wire.BrowsedPartition {
 		LogStartOffset: view.Start, HighWatermark: view.HighWatermark, LastStableOffset: view.LastStable, Bytes: view.Log.Size(),
 		From: min(max(r.From, view.Start), view.HighWatermark), Before: view.HighWatermark,
 	}
+	got.Tier = b.ps.TierStatus(b.q.Topic, r.Partition)
 	if r.Before != wire.NoOffset {
 		got.Before = max(min(r.Before, view.HighWatermark), got.From)
 	}

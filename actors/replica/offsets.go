@@ -152,6 +152,9 @@ func (ps *Partitions) appendTime(q *wire.AppendTimeQuery) wire.AppendTime {
 			answer.Appended, answer.Age = at, max(ps.Sys.Now().Sub(at), 0)
 		}
 	}
+	if q.Offset < view.Log.StartOffset() || q.Offset > view.HighWatermark { // the lag of most groups needs no status
+		answer.Tier = ps.TierStatus(q.Topic, q.Partition)
+	}
 	return answer
 }
 

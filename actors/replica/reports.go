@@ -26,6 +26,11 @@ func (ps *Partitions) Topics() (topics []wire.TopicReport, leftOut int) {
 		}
 	}
 	ps.appended.mu.Unlock()
+	for i := range topics { // without the lock, since this may read the disk
+		if topics[i].Tier != nil {
+			ps.sumTiers(&topics[i])
+		}
+	}
 	if leftOut = len(topics) - wire.MaxReportedTopics; leftOut <= 0 {
 		return topics, 0
 	}
@@ -45,9 +50,35 @@ func describeTopic(parts []*Partition) (t wire.TopicReport, ok bool) {
 			t.Ends = append(t.Ends, wire.PartitionOffset{Partition: p.TP.Partition, Offset: view.HighWatermark})
 			t.Records += int64(view.HighWatermark - view.Start)
 			t.Bytes += view.Log.Size()
+			if t.Tier == nil && p.Tier() != nil {
+				t.Tier = new(wire.TierTotals)
+			}
 		}
 	}
 	return t, t.Partitions > 0 || t.Traffic != wire.Traffic{}
+}
+
+// sumTiers adds up the tiers of the partitions in the report of a topic.
+func (ps *Partitions) sumTiers(t *wire.TopicReport) {
+	topic, _ := ps.Sys.Image.Load().Topic(t.Name)
+	for _, end := range t.Ends {
+		if s := ps.TierStatus(topic.ID, end.Partition); s != nil {
+			t.Tier = t.Tier.Plus(s.Totals())
+		}
+	}
+}
+
+// TierStatus describes a tiered partition that this broker leads, and returns nil for any other. It may read the disk.
+func (ps *Partitions) TierStatus(topic wire.TopicID, partition int32) *wire.TierStatus {
+	if ps.Tiers == nil {
+		return nil
+	}
+	s, ok := ps.Tiers.Status(wire.TopicPartition{Topic: topic, Partition: partition})
+	if !ok {
+		return nil
+	}
+	copied := s // only a tiered partition costs an allocation
+	return &copied
 }
 
 // TopicFigures returns the traffic of each existing topic on this broker, since the broker started.

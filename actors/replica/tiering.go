@@ -19,6 +19,7 @@ import (
 type Tiers interface {
 	// URL returns remote.storage.url, or "".
 	URL() string
+	Status(wire.TopicPartition) (wire.TierStatus, bool)
 	Reader(wire.TopicPartition, *tier.Head) remote.Reader
 	// Trim returns once the controller has decided the command.
 	Trim(context.Context, metadata.TrimTier) error

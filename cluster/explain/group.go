@@ -176,7 +176,7 @@ func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 		f.Advice = "Check the subscriptions of the consumers. If the group no longer reads this topic, the lag has no meaning."
 		f.Command = "troupe group describe " + group + " --members"
 	case wire.LagStore:
-		because("The next records are only in the store of tiered topics, and the leader's last download has failed.")
+		because("The next records are only in the store of tiered topics, and a download of the leader has just failed.")
 		f.Advice = "The consumers retry by themselves. See why the download has failed:"
 		f.Command = fmt.Sprintf("troupe explain partition %s %d", ShellWord(p.Topic), p.Partition)
 	case wire.LagOpenTransaction:

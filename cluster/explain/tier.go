@@ -45,7 +45,7 @@ func (p *Partition) checkTier(add func(wire.ExplainedState, wire.Finding)) (summ
 		add(wire.StateWarning, wire.Finding{
 			Chain: []string{
 				fmt.Sprintf("The records below offset %s are only in the store. Consumers retry until they get them.", grouped(int64(s.LocalStart))),
-				fmt.Sprintf("The last download of broker %d has failed: %s.", p.Leader, s.FetchProblem),
+				fmt.Sprintf("A download of broker %d has just failed: %s.", p.Leader, s.FetchProblem),
 			},
 			Advice:  "If an object is missing or damaged, put back a copy of it. Otherwise, test the store from every broker:",
 			Command: "troupe doctor",
@@ -58,7 +58,7 @@ func (p *Partition) checkTier(add func(wire.ExplainedState, wire.Finding)) (summ
 func (p *Partition) upload(s *wire.TierStatus) wire.Finding {
 	waiting := fmt.Sprintf("The records from offset %s on are not uploaded, so local retention leaves them on the disks.", grouped(int64(s.End)))
 	if s.Lag > 0 {
-		waiting += fmt.Sprintf(" The oldest one is %s old.", long(s.Lag))
+		waiting += fmt.Sprintf(" The upload is %s behind.", long(s.Lag))
 	}
 	return p.stall(s, waiting)
 }
@@ -94,7 +94,7 @@ func (p *Partition) stall(s *wire.TierStatus, effect string) wire.Finding {
 		because("The controller has to record each change in the store, and has not accepted the last one of broker %d.", p.Leader)
 		f.Advice, f.Command = "Check that most voters of the metadata log run, and that the leader reaches them.", "troupe cluster health"
 	case wire.TierLog:
-		because("Broker %d cannot read these records from its disk.", p.Leader)
+		because("The disk of broker %d is slow, or cannot return these records.", p.Leader)
 		f.Advice = fmt.Sprintf("Check the disk of broker %d. A damaged replica is repaired only if other replicas are in sync.", p.Leader)
 		f.Command = "troupe cluster health"
 	default:

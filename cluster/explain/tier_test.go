@@ -33,11 +33,11 @@ func TestDiagnosisSaysWhyUploadStandsStill(t *testing.T) {
 	}
 	check(wire.TierStatus{PendingBytes: 5}, wire.StateFine, "is in sync. []")
 	check(wire.TierStatus{Stall: wire.TierStore, End: 1200, Lag: time.Hour, Problem: "it is full"}, wire.StateWarning,
-		"its upload stands still", "offset 1,200", "60 minutes old", "it is full", "troupe doctor")
+		"its upload stands still", "offset 1,200", "60 minutes behind", "it is full", "troupe doctor")
 	check(wire.TierStatus{Stall: wire.TierTransaction, Lag: time.Hour}, wire.StateWarning, "abort the transaction")
 	check(wire.TierStatus{Stall: wire.TierTransaction, Lag: time.Second}, wire.StateFine, "A transaction is open")
-	check(wire.TierStatus{Stall: wire.TierController}, wire.StateWarning, "voters")
-	check(wire.TierStatus{Stall: wire.TierLog}, wire.StateWarning, "Check the disk of broker 1")
+	check(wire.TierStatus{Stall: wire.TierController, Lag: time.Minute}, wire.StateWarning, "voters")
+	check(wire.TierStatus{Stall: wire.TierLog, Problem: "EIO"}, wire.StateWarning, "Check the disk of broker 1")
 	check(wire.TierStatus{Stall: wire.TierCopyDisabled}, wire.StateFine, "is fine", "remote.log.copy.disable=false")
 	check(wire.TierStatus{Stall: wire.TierThrottled}, wire.StateFine, "copy.max.bytes.per.second --broker 1")
 	check(wire.TierStatus{LocalStart: 70, FetchProblem: "wrong checksum"}, wire.StateWarning, "below offset 70", "wrong checksum")

@@ -46,6 +46,15 @@ func (img *Image) Tier(tp wire.TopicPartition) (tier.Head, bool) {
 	return tier.Head{}, true
 }
 
+// TierDoubted reports whether the leader of a partition serves no clients, because its head is doubted.
+func (img *Image) TierDoubted(topic wire.TopicID, partition int32) bool {
+	if img.tiers.heads.len() == 0 {
+		return false
+	}
+	head, _ := img.Tier(wire.TopicPartition{Topic: topic, Partition: partition})
+	return head.Doubted
+}
+
 // DroppedTiers yields the tiers whose objects may still exist.
 func (img *Image) DroppedTiers() iter.Seq[DroppedTier] { return img.tiers.dropped.all() }
 

@@ -101,13 +101,12 @@ groups:
           summary: The last backup has failed.
           description: '"troupe backup status" shows the cause. Mend it, and run "troupe backup create".'
 
-      # A segment can have old records when it becomes due. So only a partition that lags without a break counts.
       - alert: TroupeUploadLags
-        expr: max by (topic) (min_over_time(troupe_tier_upload_lag_seconds[5m])) > 900
-        for: 10m
+        expr: max by (topic) (troupe_tier_upload_lag_seconds) > 900
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Records of topic {{ $labels.topic }} are not uploaded after {{ $value | humanizeDuration }}.
+          summary: Records of topic {{ $labels.topic }} have waited {{ $value | humanizeDuration }} for their upload.
           description: They stay on the disks, which can fill up. "troupe topic describe" shows the partitions, and "troupe explain partition" the cause.
 
       - alert: TroupeCertificateExpires

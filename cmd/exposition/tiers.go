@@ -71,7 +71,7 @@ var tierGauges = []struct {
 		func(s *wire.TierStatus) float64 { return float64(s.LagSegments) },
 	},
 	{
-		"troupe_tier_upload_lag_seconds", "", "Age of the oldest record that should be uploaded by now, or 0.",
+		"troupe_tier_upload_lag_seconds", "", "How long the oldest record that is due has waited for its upload, or 0.",
 		func(s *wire.TierStatus) float64 { return s.Lag.Seconds() },
 	},
 	{

@@ -217,6 +217,8 @@ func topLines(r *client.Report, width, height int) []string {
 			state = fmt.Sprintf("%d offline", t.Offline)
 		case t.UnderReplicated > 0:
 			state = fmt.Sprintf("%d behind", t.UnderReplicated)
+		case t.Tier != nil && t.Tier.Stalled > 0:
+			state = fmt.Sprintf("%d not uploading", t.Tier.Stalled)
 		}
 		topics.rows = append(topics.rows, []string{
 			printable(t.Name), perSecond(t.Traffic.RecordsIn), perSecond(t.Traffic.RecordsOut), millions(t.Traffic.BytesIn), millions(t.Traffic.BytesOut),

@@ -198,7 +198,7 @@ func newTopicDescribe(std streams, bootstrap *string) *cobra.Command {
 was set for them. Without a name it shows every topic.
 
 For a tiered topic, a further table shows the bytes on the leader's disk and in the store, and the lag of the upload:
-the size and the age of the records that should be uploaded by now.
+the size of the records that should be uploaded by now, and how long they have waited.
 
 If transactions are open, a further table shows the offsets at which consumers wait for them, and the waiting groups.`,
 		Example: "  troupe topic describe access-log\n  troupe topic describe --json",

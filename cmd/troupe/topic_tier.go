@@ -19,7 +19,7 @@ type tierJSON struct {
 	Objects          int64          `json:"remote_objects"`
 	PendingBytes     int64          `json:"pending_bytes"`      // size of the records that are not uploaded
 	LagBytes         int64          `json:"upload_lag_bytes"`   // size of those that should be uploaded by now
-	LagSeconds       float64        `json:"upload_lag_seconds"` // age of the oldest of them
+	LagSeconds       float64        `json:"upload_lag_seconds"` // how long the oldest of them has waited
 	WaitsFor         wire.TierStall `json:"upload_stall"`       // why the leader does not upload, or ""
 	Stalled          bool           `json:"upload_fails"`       // the reason is a fault
 }

@@ -19,7 +19,8 @@ type AppendTime struct {
 	Age            time.Duration // time since Appended, by the clock of the broker
 	LogStartOffset Offset        // -1 if Err is set
 	HighWatermark  Offset        // -1 if Err is set
-	Tier           *TierStatus   // nil if the topic is not tiered, or if Err is set
+	// Tier is set only for a tiered topic, and an offset below the local start or above the high watermark, such as math.MaxInt64.
+	Tier *TierStatus
 }
 
 // TierStatus describes the local and the remote records of a tiered partition, and its upload. Problem and FetchProblem
