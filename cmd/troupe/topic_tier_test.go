@@ -60,7 +60,7 @@ func TestCommandsShowTiersAndWhyUploadStandsStill(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	times, err := c.AppendTimes(t.Context(), client.GroupOffset{Topic: "old"})
-	if err != nil || times[0].Tier == nil || times[0].Tier.Problem != "" {
+	if err != nil || times[0].Tier == nil || times[0].Tier.Problem != "failed" {
 		t.Errorf("append times = %+v, %v; want a status without the error, which names the store", times, err)
 	}
 }

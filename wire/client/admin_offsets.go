@@ -24,7 +24,7 @@ type AppendTime struct {
 }
 
 // TierStatus describes the local and the remote records of a tiered partition, and its upload. Problem and FetchProblem
-// are always empty, since they name the store. ExplainPartition shows them.
+// are only "failed" or empty. ExplainPartition shows the errors, and needs more permissions.
 type TierStatus = wire.TierStatus
 
 // AppendTimes returns when the records at these offsets were appended, by the clocks of the brokers. For a deleted record it returns the

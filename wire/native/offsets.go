@@ -64,10 +64,18 @@ func (c *call) appendTimes(ctx context.Context, req *wire.AppendTimesRequest) wi
 		func(err error) wire.AppendTime { return wire.AppendTime{Err: err} })
 	for i := range times {
 		if tier := times[i].Tier; tier != nil { // the errors name the store, and this client may only describe the topic
-			tier.Problem, tier.FetchProblem = "", ""
+			tier.Problem, tier.FetchProblem = withoutCause(tier.Problem), withoutCause(tier.FetchProblem)
 		}
 	}
 	return &wire.AppendTimesReply{Partitions: times}
+}
+
+// withoutCause replaces the text of an error, unless it is empty.
+func withoutCause(problem string) string {
+	if problem == "" {
+		return ""
+	}
+	return "failed"
 }
 
 // each returns the result of find for each element of a list.
