@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
@@ -66,6 +67,40 @@ func TestEveryBrokerReportsStalledUploadUntilStoreWorks(t *testing.T) {
 			}
 			if got := figures.Tiers.Topics; len(got) != 1 || got[0].CopyErrors == 0 || got[0].CopyBytes < remote {
 				t.Errorf("counters = %+v, want failed uploads, and at least %d uploaded bytes", got, remote)
+			}
+			store.SetFault(nil)
+		}
+	})
+}
+
+func TestDoubtedPartitionCountsAsOffline(t *testing.T) {
+	slow.Test(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, store := t.Context(), objectstest.NewMemory()
+		cl := startBackedUp(t, "", 1, store, "remote.storage.url", "file:///tiers")
+		defer cl.end()
+		b := cl.any()
+		tp := wire.TopicPartition{Topic: b.topic("old", 1, "remote.storage.enable", "true")}
+		time.Sleep(time.Second) // virtual time
+		head, _ := b.sys.Image.Load().Tier(tp)
+		head.Doubted = true // as after a recovery
+		doubt := metadata.AdvanceTier{TierLeader: metadata.TierLeader{TopicPartition: tp, Broker: 1}, Proposal: head.Propose()}
+		if err := b.client.AskForError(ctx, doubt); err != nil {
+			t.Fatal(err)
+		}
+		cl.kill(1)
+		store.SetFault(func(_, _ string) error { return objects.ErrRefused })
+		cl.start(1)
+		b = cl.any()
+		for _, want := range []int{1, 0} {
+			time.Sleep(time.Minute) // virtual time
+			report := b.observer.Collect(ctx)
+			if got := [3]int{report.Health.Offline, report.Topics[0].Offline, b.observer.Figures(ctx).Offline}; got != [3]int{want, want, want} {
+				t.Errorf("offline partitions in health, report and metrics = %v, want %d", got, want)
+			}
+			d, _ := b.explainer.Partition(ctx, "old", 0)
+			if blames := d.State == wire.StateProblem && strings.Contains(fmt.Sprint(d), "refuses access"); blames != (want == 1) {
+				t.Errorf("diagnosis = %+v, want the store as the cause of a problem: %t", d, want == 1)
 			}
 			store.SetFault(nil)
 		}

@@ -61,11 +61,14 @@ func Measure(p *wire.PartitionProgress, next *wire.AppendTime) {
 		return
 	}
 	p.Lag = max(int64(p.End-p.Offset), 0)
-	p.StoreFails = next.Tier != nil && next.Tier.FetchProblem != "" && max(p.Offset, p.LogStart) < next.Tier.LocalStart
+	remote := next.Tier != nil && max(p.Offset, p.LogStart) < next.Tier.LocalStart
+	p.StoreFails = remote && next.Tier.FetchProblem != ""
 	p.Deleted = max(int64(p.LogStart-p.Offset), 0)
 	switch {
 	case p.Lag == 0:
 		p.Behind = 0
+	case remote && next.Age < wire.ShortLag: // the age is that of the first local record, so the lag may be long
+		p.Behind = -1
 	case !next.Appended.IsZero():
 		p.Behind = next.Age
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	storeAdvice = "Restore the store, or the broker's access to it. The broker retries by itself, but needs a restart " +
-		"after a change of remote.storage.*. Test the store from every broker:"
+	storeAdvice = "Repair the store, or the broker's access to it. The broker retries by itself, but needs a restart " +
+		"after a change of the store's address or keys. Test the store from every broker:"
 	tieredDiskAdvice = "A shorter local.retention.ms frees the uploaded records of a tiered topic. " +
 		"A shorter retention.ms also deletes them in the store."
 )
@@ -41,7 +41,7 @@ func (p *Partition) checkTier(add func(wire.ExplainedState, wire.Finding)) (summ
 		add(wire.StateFine, p.upload(s))
 	}
 	if s.FetchProblem != "" {
-		summary = "Clients can use " + name + ", but reading its old records has failed."
+		summary = strings.TrimSpace(summary + " Reading old records of " + name + " has failed.")
 		add(wire.StateWarning, wire.Finding{
 			Chain: []string{
 				fmt.Sprintf("The records below offset %s are only in the store. Consumers retry until they get them.", grouped(int64(s.LocalStart))),

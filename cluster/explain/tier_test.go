@@ -72,3 +72,11 @@ func TestConsumerIsNotBlamedForFailedDownloads(t *testing.T) {
 		}
 	}
 }
+
+func TestYoungLocalRecordsDoNotHideLagInStore(t *testing.T) {
+	p := at(0, "a", 0, 0, 0)
+	Measure(&p, &wire.AppendTime{HighWatermark: 9000, Appended: now, Age: time.Second, Tier: &wire.TierStatus{LocalStart: 8000}})
+	if p.Lag != 8000 || p.Behind != -1 {
+		t.Errorf("lag = %d records and %v, want 8000 records of unknown age", p.Lag, p.Behind)
+	}
+}

@@ -189,7 +189,7 @@ func addLag(ctx context.Context, c *client.Client, partitions []wire.PartitionPr
 	times, err := c.AppendTimes(ctx, next...)
 	for i, t := range times {
 		rules.Measure(&partitions[i], &wire.AppendTime{
-			Err: t.Err, Appended: t.Appended, Age: t.Age, LogStartOffset: t.LogStartOffset, HighWatermark: t.HighWatermark,
+			Err: t.Err, Appended: t.Appended, Age: t.Age, LogStartOffset: t.LogStartOffset, HighWatermark: t.HighWatermark, Tier: t.Tier,
 		})
 	}
 	return err
