@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/amount"
 )
 
 // Restore begins a restore. First it checks all that can be checked without reading the records, so that most mistakes leave
@@ -151,6 +152,32 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 		"to keep them, restore with retention.ms=-1", some(expiring))
 	note(whole && age/time.Minute > time.Duration(image.Number("offsets.retention.minutes")/2),
 		"groups without members may lose their offsets at once, because the backup is older than half of offsets.retention.minutes")
+	return append(notes, notesOnTiers(image, m, saved, order)...)
+}
+
+// notesOnTiers returns what the operator should know about the tiered topics of a restore.
+func notesOnTiers(image *metadata.Local, m *archive.Manifest, saved *metadata.Saved, order *metadata.BeginRestore) (notes []string) {
+	var tiered, untiered []string
+	var bytes int64
+	for _, t := range saved.Topics {
+		if image.RestoresUntiered(&t, order.Configs) {
+			untiered = append(untiered, t.Name)
+		}
+		if t.Tiered() {
+			tiered = append(tiered, t.Name)
+			for number := range t.Partitions {
+				bytes += m.Logs[wire.TopicPartition{Topic: t.ID, Partition: number}].Bytes()
+			}
+		}
+	}
+	if bytes > 0 {
+		notes = append(notes, fmt.Sprintf("the disks get the records of both tiers of %s: %s, times the replication factor",
+			some(tiered), amount.Size(bytes)))
+	}
+	if len(untiered) > 0 {
+		notes = append(notes, fmt.Sprintf("tiering is turned off for %s, because it needs remote.storage.url and a topic without compaction",
+			some(untiered)))
+	}
 	return notes
 }
 

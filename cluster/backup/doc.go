@@ -3,6 +3,7 @@
 //
 //	cut.go        finds the moment of a backup: an end offset for every partition
 //	reuse.go      which records an earlier backup has already
+//	tiered.go     which records the tier has in the same store
 //	pace.go       how fast a broker copies
 //	schedule.go   when the next backup begins, and which ones expire
 //	exclude.go    which topics are left out

@@ -226,14 +226,30 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 	if err != nil {
 		return nil, wire.Errorf(wire.BrokerNotAvailable, "%s", wire.Sentence(err))
 	}
-	configs := changedSettings(nil, saved.Configs, nil)
+	configs, _ := d.img.restoredSettings(saved, override, d.sources())
+	return d.topic(saved.Name, saved.ID, configs, assignment), nil
+}
+
+// restoredSettings returns the settings of a restored topic. If the topic asks for tiering but cannot have it, the settings lack
+// remote.storage.enable, and untiered is true. The local retention has no effect then.
+func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
+	configs = changedSettings(nil, saved.Configs, nil)
 	if !wire.IsInternalTopic(saved.Name) {
 		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
-			return !slices.Contains(inheritedKeys, s.Key) || topicValue(s.Key, nil, d.sources()).text() == s.Value
+			return !slices.Contains(inheritedKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value
 		})
 		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
 	}
-	return d.topic(saved.Name, saved.ID, configs, assignment), nil
+	if isOn(configs, keyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
+		return changedSettings(configs, nil, []string{keyTiered}), true
+	}
+	return configs, false
+}
+
+// RestoresUntiered reports whether a restore has to turn off the tiering of a topic.
+func (l *Local) RestoresUntiered(saved *SavedTopic, override []Setting) bool {
+	_, untiered := l.restoredSettings(saved, override, l.sources())
+	return untiered
 }
 
 // Hosts returns the number of brokers that can get new replicas.

@@ -32,7 +32,7 @@ type SavedTopic struct {
 
 // inheritedKeys decide which records a topic keeps. A restored topic must keep their values, also if the brokers of the new cluster
 // have other defaults in their files.
-var inheritedKeys = []string{"cleanup.policy", keyDurability, "retention.bytes", "retention.ms"}
+var inheritedKeys = []string{keyCleanupPolicy, keyDurability, "retention.bytes", "retention.ms"}
 
 // Save returns the metadata for a backup, and the users. It leaves out the topics for which omit returns true.
 func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredentials) {
@@ -85,6 +85,9 @@ func (t *topic) save(src sources) SavedTopic {
 		if key == keyDurability { // it was fixed when the topic was created
 			value = map[bool]string{false: "fsync", true: "replicated"}[t.replicated]
 		}
+		if key == keyCleanupPolicy && t.tiered() { // no default compacts a tiered topic
+			value = strings.Join(slices.DeleteFunc(splitList(value), func(p string) bool { return p == policyCompact }), ",")
+		}
 		s.Inherited = append(s.Inherited, Setting{key, value})
 	}
 	return s
@@ -98,6 +101,9 @@ func (t *SavedTopic) Value(key string) string {
 	value, _ := setting(t.Inherited, key)
 	return value
 }
+
+// Tiered reports whether the topic was tiered.
+func (t *SavedTopic) Tiered() bool { return isOn(t.Configs, keyTiered) }
 
 // Encode returns the bytes for a backup. Later versions can append fields to each struct.
 func (s *Saved) Encode() []byte {

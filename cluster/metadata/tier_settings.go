@@ -124,9 +124,8 @@ func (img *Image) validateTiering(name string, before, next []Setting, src sourc
 			return topicValue(key, before, src) != topicValue(key, next, src)
 		})
 	}
-	const policy = "cleanup.policy"
-	if changed(policy) && slices.Contains(splitList(topicValue(policy, next, src).value), policyCompact) {
-		return wire.Errorf(wire.InvalidConfig, "a compacted topic cannot have %s=true: %s must be delete or empty", keyTiered, policy)
+	if changed(keyCleanupPolicy) && compacts(next, src) {
+		return wire.Errorf(wire.InvalidConfig, "a compacted topic cannot have %s=true: cleanup.policy must be delete or empty", keyTiered)
 	}
 	for _, keys := range []tierLimitKeys{{"retention.ms", keyLocalAge, keyCopyLagAge}, {"retention.bytes", keyLocalBytes, keyCopyLagBytes}} {
 		if err := keys.validate(next, src); err != nil && changed(keys.total, keys.local, keys.lag, keyCopyDisabled) {
@@ -134,6 +133,10 @@ func (img *Image) validateTiering(name string, before, next []Setting, src sourc
 		}
 	}
 	return nil
+}
+
+func compacts(own []Setting, src sources) bool {
+	return slices.Contains(splitList(topicValue(keyCleanupPolicy, own, src).value), policyCompact)
 }
 
 // allowsTiering returns an error if the cluster cannot begin to tier a topic.

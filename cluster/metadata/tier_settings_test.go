@@ -122,3 +122,23 @@ func TestClientsCanChangeRatesOfTieringButNotItsPlace(t *testing.T) {
 		t.Errorf("settings = %+v, want %+v", got, want)
 	}
 }
+
+func TestRestoredTopicIsTieredOnlyWithStoreAndWithoutCompaction(t *testing.T) {
+	c := clusterWithStore(t)
+	c.mustCreate("t", 1, 1, keyTiered, "true")
+	saved := c.img.topicByName("t").save(sources{static: map[string]string{"log.cleanup.policy": "compact,delete"}})
+	for name, tc := range map[string]struct {
+		static            map[string]string
+		override          []Setting
+		tiered, compacted bool
+	}{
+		"with a store":    {c.env.Static, nil, true, false},
+		"without a store": {nil, nil, false, false},
+		"with compaction": {c.env.Static, []Setting{{keyCleanupPolicy, "compact"}}, false, true},
+	} {
+		configs, untiered := c.img.restoredSettings(&saved, tc.override, c.img.sources(tc.static))
+		if got := c.img.defaults.with(&topic{configs: configs}); got.Tiered != tc.tiered || untiered == tc.tiered || got.Compact != tc.compacted {
+			t.Errorf("%s: settings = %v, untiered = %t; want tiered = %t, compacted = %t", name, configs, untiered, tc.tiered, tc.compacted)
+		}
+	}
+}

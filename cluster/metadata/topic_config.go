@@ -168,7 +168,7 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.Limits.CheckCompressed = yes()
 	case "message.timestamp.type":
 		c.Limits.LogAppendTime = value == "LogAppendTime"
-	case "cleanup.policy":
+	case keyCleanupPolicy:
 		policies := splitList(value)
 		c.Delete, c.Compact = slices.Contains(policies, policyDelete), slices.Contains(policies, policyCompact)
 		c.Limits.Compacted = c.Compact

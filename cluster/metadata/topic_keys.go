@@ -27,6 +27,7 @@ func TopicKeys() []ConfigKey { return topicKeys }
 
 const (
 	keyDurability       = "durability" // cannot change after the topic is created
+	keyCleanupPolicy    = "cleanup.policy"
 	keyMinCompactionLag = "min.compaction.lag.ms"
 	keyMaxCompactionLag = "max.compaction.lag.ms"
 	keyDeadLetters      = "errors.deadletterqueue.group.enable"
@@ -65,7 +66,7 @@ var (
 // get their documentation from ignored_keys.go.
 var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 	{
-		Name: "cleanup.policy", Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
+		Name: keyCleanupPolicy, Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
 		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
 			"exceeded, compact keeps only the last record of each key. Both can be set together. " +
 			"With an empty list, every record is kept.",
