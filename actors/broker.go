@@ -252,13 +252,15 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 func (b *Broker) startStores(deps Dependencies) (err error) {
 	b.tiers, err = tier.Start(tier.Config{
 		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Static: b.cfg.Static, OpenStore: deps.OpenStore,
+		Kept: func(ctx context.Context) (func(string) bool, error) { return b.backups.Kept(ctx) }, // no sweep precedes the first image
 	})
 	if err != nil {
 		return err
 	}
 	b.partitions.Tiers = b.tiers
 	b.backups, err = backup.Start(backup.Config{
-		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Hold: b.transactions.Hold, Static: b.cfg.Static, OpenStore: deps.OpenStore,
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Tiers: b.tiers, Hold: b.transactions.Hold,
+		Static: b.cfg.Static, OpenStore: deps.OpenStore,
 	})
 	return err
 }

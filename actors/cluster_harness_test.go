@@ -32,9 +32,10 @@ type cluster struct {
 	joins map[wire.BrokerID]bool // brokers with a blank metadata log, which copy the log of other brokers at the next start
 	tune  func(*Config)          // changes the configuration of each broker that starts; or nil
 
-	id        string        // id of the cluster; "" for the usual one
-	store     objects.Store // store of backups at any URL; or nil
-	secondDir string        // a log directory besides /data for each broker that starts; or ""
+	id        string                   // id of the cluster; "" for the usual one
+	store     objects.Store            // store of backups at any URL; or nil
+	stores    map[string]objects.Store // exceptions from the field "store", by URL
+	secondDir string                   // a log directory besides /data for each broker that starts; or ""
 
 	mu      sync.Mutex
 	members map[wire.BrokerID]*testBroker // running brokers
@@ -148,7 +149,10 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	}
 	c.Broker, err = Start(ctx, cfg, Dependencies{
 		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
-		Connections: twoConnections, OpenStore: func(string, objects.Access) (objects.Store, error) { return cl.store, nil },
+		Connections: twoConnections,
+		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
+			return cmp.Or(cl.stores[url], cl.store), nil
+		},
 	})
 	if err != nil {
 		cl.net.leave(id)

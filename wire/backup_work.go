@@ -44,9 +44,9 @@ type CutEnd struct {
 	Err         error
 	Start, End  Offset // log start offset and high watermark
 	LeaderEpoch LeaderEpoch
-	SavedEpoch  LeaderEpoch // epoch of the record before CutPartition.Saved; NoEpoch if the log has no such record
+	SavedEpoch  LeaderEpoch // epoch of the record before CutPartition.Saved; NoEpoch if the disk has no such record
 	Purged      Offset      // compaction may have removed tombstones or markers below this offset
-	Bytes       int64       // size of the log
+	Bytes       int64       // size of the log; records that are in both tiers count twice
 }
 
 // CopyRecords makes a broker copy the records of a cut to the store, and asks how far it has come. The broker waits a
@@ -82,7 +82,7 @@ type CopiedPiece struct {
 
 // BackupPiece is a part of an object in the store, with successive records of one partition.
 type BackupPiece struct {
-	Object          string // name within the cluster's data
+	Object          string // name within the cluster's data, or "tiers/" and a name within its tiers
 	Position, Bytes int64  // in the object
 	From, To        Offset // To is exclusive
 	LastEpoch       LeaderEpoch

@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -34,6 +35,7 @@ type Backups struct {
 	director *actor.PID
 	copier   copier
 	filler   filler
+	keeper   *archive.Keeper
 
 	making         atomic.Pointer[maker]   // nil unless this broker makes a backup
 	restoreProblem atomic.Pointer[trouble] // what keeps this broker from creating the topics of a restore, or nil
@@ -44,6 +46,7 @@ type Config struct {
 	Sys        *system.System
 	Controller *controller.Client
 	Partitions *replica.Partitions
+	Tiers      *tier.Tiers
 	// Hold holds or releases the coordinators of transactions on this broker.
 	Hold   func(context.Context, *wire.HoldTransactions) *wire.HeldTransactions
 	Static map[string]string // the broker's own configuration
@@ -64,7 +67,7 @@ func Start(cfg Config) (b *Backups, err error) {
 	if cfg.OpenStore == nil {
 		cfg.OpenStore = objects.Open
 	}
-	b = &Backups{Config: cfg, key: wire.NewSecret(cfg.Static[metadata.KeyBackupKey])}
+	b = &Backups{Config: cfg, key: wire.NewSecret(cfg.Static[metadata.KeyBackupKey]), keeper: archive.NewKeeper()}
 	if b.url, b.access = Place(cfg.Static); b.url != "" {
 		if b.url, err = objects.ParseURL(b.url); err != nil {
 			return nil, fmt.Errorf("%s: %w", metadata.KeyBackupURL, err)

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -24,7 +24,7 @@ type copier struct {
 
 // localCut is what this broker has of one cut.
 type localCut struct {
-	holds  map[wire.TopicPartition]*storage.Hold
+	holds  map[wire.TopicPartition]*replica.Held
 	expiry *time.Timer
 
 	cancel context.CancelFunc // nil until the copy begins
@@ -51,13 +51,13 @@ func (c *copier) cut(_ context.Context, q *wire.CutPartitions) *wire.CutEnds {
 	}
 	if local == nil {
 		local = &localCut{
-			holds: make(map[wire.TopicPartition]*storage.Hold), expiry: time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
+			holds: make(map[wire.TopicPartition]*replica.Held), expiry: time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
 		}
 		c.cuts[q.Cut] = local
 	}
 	reply := &wire.CutEnds{Ends: make([]wire.CutEnd, len(q.Partitions))}
 	for i := range q.Partitions {
-		var hold *storage.Hold
+		var hold *replica.Held
 		if reply.Ends[i], hold = c.backups.Partitions.Cut(&q.Partitions[i]); hold != nil {
 			tp := q.Partitions[i].TopicPartition
 			if earlier := local.holds[tp]; earlier != nil {
@@ -115,6 +115,7 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 	}
 	ctx, cancel := context.WithCancel(c.backups.ctx)
 	unneeded, pace := maps.Clone(local.holds), c.backups.pacer(ctx)
+	shared := &downloads{ctx: ctx}
 	sources := make([]archive.Source, len(q.Ranges))
 	for i, r := range q.Ranges {
 		hold := local.holds[r.TopicPartition]
@@ -122,7 +123,11 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 			cancel()
 			return nil
 		}
-		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{hold, pace}}
+		var records archive.Records = hold
+		if hold.Tier != nil {
+			records = tieredRecords{hold.Hold, c.backups.Tiers.Reader(r.TopicPartition, hold.Tier), shared}
+		}
+		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{records, pace}}
 		delete(unneeded, r.TopicPartition)
 	}
 	for _, hold := range unneeded {

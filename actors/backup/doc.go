@@ -11,7 +11,7 @@
 //	backups.go, requests.go   what the broker calls; request_restore.go checks a restore before it begins
 //	director.go               the actor, and the schedule
 //	maker.go, maker_*.go      one backup, from the controller's side
-//	copier.go, pacing.go      one broker's part of a backup
+//	copier*.go, pacing.go     one broker's part of a backup
 //	restorer.go, filler.go    a restore, from the controller's side and from that of a replica
 //
 // Only goroutines of their own wait for the store: no actor does, and no slot of System.Background.

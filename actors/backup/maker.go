@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -93,10 +94,13 @@ func (m *maker) attempt(ctx context.Context) (*archive.Manifest, error) {
 	if err := m.draft.Renew(ctx); err != nil {
 		return nil, fatalError{err}
 	}
-	c := &cut{maker: m, id: rand.Uint64(), ends: make(map[wire.BrokerID][]partitionEnd)}
+	c := &cut{maker: m, id: rand.Uint64(), image: m.Sys.Image.Load(), ends: make(map[wire.BrokerID][]partitionEnd)}
+	c.patterns = slices.Concat(m.order.Exclude, c.image.BackupExclusions())
 	defer c.abandon()
-	if err := c.take(ctx); err != nil {
-		return nil, err
+	for _, step := range []func(context.Context) error{c.findUploaded, c.take, c.findSavedEpochs} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if err := m.copy(ctx, c, m.plan(c)); err != nil {
 		return nil, err
@@ -111,11 +115,11 @@ func (m *maker) plan(c *cut) map[wire.BrokerID][]wire.CopyRange {
 	for broker, ends := range c.ends {
 		ranges[broker] = nil // a broker with nothing to copy must learn that too
 		for _, end := range ends {
-			if topic, _ := c.image.TopicByID(end.Topic); backup.Excluded(c.patterns, topic.Name) {
+			if c.excludes(end.TopicPartition) {
 				logs[end.TopicPartition] = archive.Log{Start: end.End, End: end.End} // so that no group is ahead of the restored partition
 				continue
 			}
-			kept, start, from := backup.Reuse(m.logs[end.TopicPartition].Pieces, end.CutEnd)
+			kept, start, from := backup.Refer(c.tieredPieces(end.TopicPartition), m.logs[end.TopicPartition].Pieces, end.CutEnd)
 			logs[end.TopicPartition] = archive.Log{Start: start, End: end.End, Pieces: kept}
 			if from < end.End {
 				ranges[broker] = append(ranges[broker], wire.CopyRange{TopicPartition: end.TopicPartition, From: from, To: end.End})

@@ -23,6 +23,8 @@ type cut struct {
 
 	patterns    []string        // of the excluded topics
 	unavailable map[string]bool // excluded topics that have a partition without a leader; the cut has none of their ends
+
+	uploaded map[wire.TopicPartition]*uploaded // the tiers that are in the store of the backup
 }
 
 type partitionEnd struct {
@@ -32,7 +34,6 @@ type partitionEnd struct {
 
 func (c *cut) take(ctx context.Context) (err error) {
 	c.image, c.unavailable = c.Sys.Image.Load(), make(map[string]bool)
-	c.patterns = slices.Concat(c.order.Exclude, c.image.BackupExclusions())
 	for tp := range c.image.Leaderless() {
 		switch t, _ := c.image.TopicByID(tp.Topic); {
 		case c.unavailable[t.Name] || c.omits(t.Name):
@@ -56,6 +57,12 @@ func (c *cut) take(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// excludes reports whether the backup leaves out the records of a partition.
+func (c *cut) excludes(tp wire.TopicPartition) bool {
+	t, _ := c.image.TopicByID(tp.Topic)
+	return backup.Excluded(c.patterns, t.Name)
 }
 
 // omits reports whether the backup lacks a topic because the topic is being restored, and no client can have used it yet.

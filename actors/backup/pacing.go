@@ -4,20 +4,20 @@ import (
 	"context"
 
 	"github.com/troupe-mq/troupe/cluster/backup"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// pacedRecords reads the records of a hold, and calls a function with the size of each read.
+// pacedRecords reads records, and calls a function with the size of each read.
 type pacedRecords struct {
-	*storage.Hold
+	archive.Records
 
 	copied func(bytes int)
 }
 
-// AppendTo is like the method of the hold.
+// AppendTo implements archive.Records.
 func (p pacedRecords) AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) ([]byte, wire.Offset, wire.LeaderEpoch, error) {
-	longer, next, epoch, err := p.Hold.AppendTo(b, offset, upTo, maxBytes)
+	longer, next, epoch, err := p.Records.AppendTo(b, offset, upTo, maxBytes)
 	p.copied(len(longer) - len(b))
 	return longer, next, epoch, err
 }

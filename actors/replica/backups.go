@@ -1,21 +1,38 @@
 package replica
 
 import (
+	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
+// Held has the records of a partition at a cut.
+type Held struct {
+	*storage.Hold
+
+	Tier *tier.Head // has the records below the hold; nil if the partition is not tiered
+}
+
 // Cut returns the end of a partition that this broker leads, after the same checks as for the latest offset. Unless the result has
 // an error, the caller gets a hold on the records below that end, and must release it.
-func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *storage.Hold) {
+func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Held) {
+	part := ps.Find(q.Topic, q.Partition)
 	first, _, err := ps.leading(q.Topic, q.Partition, wire.NoEpoch)
+	if err == nil && part == nil {
+		err = wire.NotLeaderOrFollower
+	}
 	if err != nil {
 		return wire.CutEnd{Err: err}, nil
 	}
 	// The hold begins before the high watermark is read. So no record above the end has replaced one below it.
 	hold := first.Log.Hold()
+	head, start, bytes := part.Tier(), hold.Start, first.Log.Size()
+	if head != nil {
+		start, bytes = head.LogStart(start), bytes+head.Bytes
+	}
+	unsurveyed := head != nil && !head.Empty() && head.End < hold.Start // the store may have the records between
 	view, _, err := ps.leading(q.Topic, q.Partition, first.LeaderEpoch)
-	if err == nil && !view.CaughtUp {
+	if err == nil && (!view.CaughtUp || unsurveyed) {
 		err = wire.OffsetNotAvailable
 	}
 	if err != nil {
@@ -23,9 +40,9 @@ func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *storage.Hold) {
 		return wire.CutEnd{Err: err}, nil
 	}
 	return wire.CutEnd{
-		Start: hold.Start, End: max(view.HighWatermark, hold.Start), LeaderEpoch: view.LeaderEpoch,
-		SavedEpoch: hold.EpochAt(q.Saved - 1), Purged: hold.Purged, Bytes: view.Log.Size(),
-	}, hold
+		Start: start, End: max(view.HighWatermark, hold.Start, start), LeaderEpoch: view.LeaderEpoch,
+		SavedEpoch: hold.EpochAt(q.Saved - 1), Purged: hold.Purged, Bytes: bytes,
+	}, &Held{hold, head}
 }
 
 // AppendedBytes returns how many bytes the replicas of this broker have appended. It can fall after topics are deleted.

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
@@ -21,7 +22,7 @@ func (c *Config) readStores(settings map[string]Setting) error {
 		}
 	}
 	_, backups := c.BackupPlace()
-	_, tiers := c.TierPlace()
+	_, tiers := tier.Place(c.staticWithSecrets())
 	return errors.Join(
 		c.readPlace(settings, metadata.KeyBackupURL, metadata.KeyBackupEndpoint, backups),
 		c.readPlace(settings, metadata.KeyTierURL, metadata.KeyTierEndpoint, tiers),
@@ -76,15 +77,6 @@ func settingError(settings map[string]Setting, key string, err error) error {
 		key = origin + ": " + key
 	}
 	return fmt.Errorf("%s: %w", key, err)
-}
-
-// TierPlace returns remote.storage.url, and how the broker reaches that store.
-func (c Config) TierPlace() (url string, access objects.Access) {
-	return c.Static[metadata.KeyTierURL], objects.Access{
-		Endpoint: c.Static[metadata.KeyTierEndpoint], Region: c.Static[metadata.KeyTierRegion],
-		Credentials: c.Static[metadata.KeyTierCredentials],
-		AccessKeyID: c.Static[metadata.KeyTierAccessKeyID], SecretAccessKey: c.storeSecrets[metadata.KeyTierSecretKey],
-	}
 }
 
 // BackupPlace returns backup.url, and how the broker reaches stores of S3.

@@ -53,7 +53,7 @@ var mayImport = map[string][]string{
 	"storage/faultfs":                 {"storage"},
 	"storage/objects":                 {"wire"},
 	"storage/objects/objectstest":     {"storage/objects"},
-	"storage/archive":                 {"wire", "wire/record", "storage", "storage/chunks", "storage/objects"},
+	"storage/archive":                 {"wire", "wire/record", "storage", "storage/chunks", "storage/objects", "storage/remote", "cluster/tier"},
 	"storage/remote":                  {"wire", "wire/record", "storage/chunks", "storage/objects", "cluster/tier"},
 	"storage/chunks":                  {"wire"},
 	"cluster/backup":                  {"wire"},
@@ -91,6 +91,7 @@ var mayImport = map[string][]string{
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
+		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier",
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/tier": {
@@ -112,7 +113,7 @@ var mayImport = map[string][]string{
 	"cmd/doctor":     {"wire", "cluster/explain", "storage"},
 	"cmd/logs":       {},
 	"cmd/node": {
-		"actors/backup", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
+		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
 		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "actors", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},

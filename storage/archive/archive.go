@@ -3,6 +3,7 @@
 //	CLUSTER/backups/ID.running      exists while a backup is being made
 //	CLUSTER/backups/ID.manifest     the metadata, and the pieces of each partition; put last, it makes the backup exist
 //	CLUSTER/data/ID/RANDOM-N.data   record batches that the backup ID has copied; later backups use them too
+//	CLUSTER/tiers/...               objects of tiered storage, which a backup can refer to (tiered.go)
 //
 // No object but ID.running is ever put twice, and nothing needs a conditional put. So any number of programs may use an
 // archive at the same time.
@@ -60,6 +61,7 @@ func Permanent(err error) bool {
 const (
 	manifestSuffix = ".manifest"
 	runningSuffix  = ".running"
+	dataSuffix     = ".data"
 	idTime         = "20060102T150405.000Z"
 )
 
@@ -88,13 +90,17 @@ func refIn(cluster, key, suffix string) (Ref, bool) {
 // Backups returns the backups of a cluster, the oldest first.
 func (a *Archive) Backups(ctx context.Context, cluster string) ([]Ref, error) {
 	listed, err := a.store.List(ctx, backupsOf(cluster))
-	var refs []Ref
+	return completeIn(cluster, listed), err
+}
+
+// completeIn returns the backups whose manifests are listed.
+func completeIn(cluster string, listed []objects.Object) (refs []Ref) {
 	for _, o := range listed {
 		if ref, ok := refIn(cluster, o.Key, manifestSuffix); ok {
 			refs = append(refs, ref)
 		}
 	}
-	return refs, err
+	return refs
 }
 
 // all returns the backups of all clusters, the oldest first.

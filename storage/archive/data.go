@@ -31,7 +31,7 @@ func (a *Archive) Reader(cluster string) *Reader { return &Reader{archive: a, cl
 
 // Read passes the batches of a piece to use, a chunk at a time. The function use may change the batches, but must not keep them.
 func (r *Reader) Read(ctx context.Context, tp wire.TopicPartition, p wire.BackupPiece, use func(batches []byte) error) error {
-	content, err := r.archive.store.Get(ctx, dataOf(r.cluster)+p.Object, p.Position, p.Bytes)
+	content, err := r.archive.store.Get(ctx, keyOf(r.cluster, p.Object), p.Position, p.Bytes)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *Reader) Read(ctx context.Context, tp wire.TopicPartition, p wire.Backup
 
 // read reads a piece from content, which begins at the piece.
 func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPiece, use func(batches []byte) error) error {
-	key, next := dataOf(r.cluster)+p.Object, p.From
+	key, next := keyOf(r.cluster, p.Object), p.From
 	for position, end := p.Position, p.Position+p.Bytes; position < end; position += int64(len(r.chunk)) {
 		r.chunk = slices.Grow(r.chunk[:0], chunkHead)[:chunkHead]
 		if err := readFull(content, key, r.chunk); err != nil {
@@ -62,7 +62,11 @@ func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPi
 		if next, err = chunks.Verify(r.chunk, tp, next); err != nil {
 			return damaged(key, "the chunk at position %d has %v", position, err)
 		}
-		if err := use(r.chunk[chunkHead:]); err != nil {
+		batches := r.chunk[chunkHead:]
+		if next > p.To && isTiered(p) {
+			batches, next = batchesBelow(batches, p.To), p.To
+		}
+		if err := use(batches); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/objects"
+	"github.com/troupe-mq/troupe/storage/remote"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -61,7 +62,7 @@ func (a *Archive) intactLogs(ctx context.Context, ref Ref) (Logs, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	sizes, err := a.sizes(ctx, ref.Cluster)
+	sizes, err := a.sizesFor(ctx, ref.Cluster, m.Logs)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +86,24 @@ func (a *Archive) sizes(ctx context.Context, cluster string) (sizes, error) {
 	return all, err
 }
 
+// sizesFor is like sizes, but adds the objects of the tiers if the logs refer to any.
+func (a *Archive) sizesFor(ctx context.Context, cluster string, logs Logs) (sizes, error) {
+	all, err := a.sizes(ctx, cluster)
+	if err != nil || !logs.anyTiered() {
+		return all, err
+	}
+	listed, err := a.store.List(ctx, remote.Root(cluster))
+	for _, o := range listed {
+		all[tieredName(cluster, o.Key)] = o.Bytes
+	}
+	return all, err
+}
+
 func (s sizes) lack(p wire.BackupPiece) bool { return s[p.Object] < p.Position+p.Bytes }
 
 // CheckObjects returns an error that names an object of the logs that is missing or too short. It does not read the objects.
 func (a *Archive) CheckObjects(ctx context.Context, cluster string, logs Logs) error {
-	sizes, err := a.sizes(ctx, cluster)
+	sizes, err := a.sizesFor(ctx, cluster, logs)
 	if err != nil {
 		return err
 	}
@@ -97,9 +111,9 @@ func (a *Archive) CheckObjects(ctx context.Context, cluster string, logs Logs) e
 		if i := slices.IndexFunc(logs[tp].Pieces, sizes.lack); i >= 0 {
 			name := logs[tp].Pieces[i].Object
 			if _, exists := sizes[name]; exists {
-				return damaged(dataOf(cluster)+name, "it ends early")
+				return damaged(keyOf(cluster, name), "it ends early")
 			}
-			return fmt.Errorf("%s: %w", dataOf(cluster)+name, objects.ErrNotFound)
+			return fmt.Errorf("%s: %w", keyOf(cluster, name), objects.ErrNotFound)
 		}
 	}
 	return nil

@@ -37,6 +37,7 @@ type Logs map[wire.TopicPartition]Log
 type Log struct {
 	Start, End wire.Offset
 	// Pieces follow each other without a gap, and end at End. The first one may begin below Start. There are none if Start is End.
+	// A piece in a tier can overlap the next piece. Two such pieces have a gap if the tier has one.
 	Pieces []wire.BackupPiece
 }
 
@@ -297,7 +298,8 @@ func (l Log) validate() error {
 	}
 	next := l.Start
 	for i, p := range l.Pieces {
-		follows := p.From == next || i == 0 && p.From < next
+		afterTiered := i > 0 && isTiered(l.Pieces[i-1])
+		follows := p.From == next || p.From < next && (i == 0 || afterTiered) || afterTiered && isTiered(p)
 		inObject := fs.ValidPath(p.Object) && p.Position >= 0 && p.Bytes > 0 && p.Position <= maxObjectBytes && p.Bytes <= maxObjectBytes
 		if !follows || p.To <= next || !inObject {
 			return fmt.Errorf("the piece with offsets %d to %d is malformed, or does not continue at offset %d", p.From, p.To, next)

@@ -53,7 +53,7 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 	if err != nil {
 		return 0, err
 	}
-	maps.DeleteFunc(unused, func(name string, _ int64) bool { return !strings.HasSuffix(name, ".data") })
+	maps.DeleteFunc(unused, func(name string, _ int64) bool { return !strings.HasSuffix(name, dataSuffix) })
 	kept, err := a.settledBackups(ctx, cluster)
 	if err != nil {
 		return 0, err
@@ -62,16 +62,12 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 		if len(unused) == 0 {
 			return 0, nil
 		}
-		if err := a.keep(ctx, ref, unused); err != nil {
+		if err := a.eachPiece(ctx, ref, func(p wire.BackupPiece) { delete(unused, p.Object) }); err != nil {
 			return 0, err
 		}
 	}
-	now, err := a.settledBackups(ctx, cluster)
-	if err != nil {
+	if err := a.checkSettled(ctx, cluster, kept); err != nil {
 		return 0, err
-	}
-	if slices.ContainsFunc(now, func(ref Ref) bool { return !slices.Contains(kept, ref) }) {
-		return 0, ErrRunning
 	}
 	keys := make([]string, 0, len(unused))
 	for name, size := range unused {
@@ -80,8 +76,8 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 	return freed, a.store.Delete(ctx, keys...)
 }
 
-// keep removes the objects of a backup from the unused ones.
-func (a *Archive) keep(ctx context.Context, ref Ref, unused sizes) error {
+// eachPiece visits the pieces of a backup, unless it has just been deleted.
+func (a *Archive) eachPiece(ctx context.Context, ref Ref, visit func(wire.BackupPiece)) error {
 	m, err := a.Load(ctx, ref)
 	if errors.Is(err, objects.ErrNotFound) {
 		return nil
@@ -90,10 +86,19 @@ func (a *Archive) keep(ctx context.Context, ref Ref, unused sizes) error {
 	}
 	for _, log := range m.Logs {
 		for _, p := range log.Pieces {
-			delete(unused, p.Object)
+			visit(p)
 		}
 	}
 	return nil
+}
+
+// checkSettled returns ErrRunning if a cluster has other backups than the known ones, running or complete.
+func (a *Archive) checkSettled(ctx context.Context, cluster string, known []Ref) error {
+	now, err := a.settledBackups(ctx, cluster)
+	if err == nil && slices.ContainsFunc(now, func(ref Ref) bool { return !slices.Contains(known, ref) }) {
+		return ErrRunning
+	}
+	return err
 }
 
 // settledBackups returns the backups of a cluster, or ErrRunning. It lists them twice, since a listing is not atomic: it could miss

@@ -13,14 +13,17 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Source has records to upload. A *storage.Hold is a Records.
+// Source has records to upload.
 type Source struct {
 	wire.CopyRange
 
-	Records interface {
-		AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error)
-		Release()
-	}
+	Records Records
+}
+
+// Records reads the batches of a partition, as a *storage.Hold does.
+type Records interface {
+	AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error)
+	Release()
 }
 
 // ErrSource is wrapped by an error of Upload that comes from a Source, not from the store.

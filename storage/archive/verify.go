@@ -82,7 +82,7 @@ func (l Logs) byObject(yield func([]wire.CopiedPiece) bool) {
 
 // verify checks the pieces of one object with one request.
 func (r *Reader) verify(ctx context.Context, pieces []wire.CopiedPiece) error {
-	key := dataOf(r.cluster) + pieces[0].Object
+	key := keyOf(r.cluster, pieces[0].Object)
 	content, err := r.archive.store.Get(ctx, key, 0, -1)
 	if err != nil {
 		return err
