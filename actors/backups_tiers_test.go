@@ -130,6 +130,7 @@ func TestBackupHasBothTiersAndCopiesOnlyWhatItsStoreLacks(t *testing.T) {
 				if same && second.CopiedBytes != 0 || !same && second.Bytes != first.Bytes+second.CopiedBytes {
 					t.Errorf("second backup = %+v after %+v, want no record copied that the store has", second, first)
 				}
+				time.Sleep(time.Second) // the sweep after the last upload reads the manifest too
 				cl.tiers.SetFault(func(op, key string) error {
 					if op == objectstest.Get && strings.Contains(key, "/tiers/") {
 						t.Errorf("the backup of an idle partition reads %s, want no object of the tier read", key)
