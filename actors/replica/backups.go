@@ -16,17 +16,13 @@ type Held struct {
 // Cut returns the end of a partition that this broker leads, after the same checks as for the latest offset. Unless the result has
 // an error, the caller gets a hold on the records below that end, and must release it.
 func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Held) {
-	part := ps.Find(q.Topic, q.Partition)
-	first, _, err := ps.leading(q.Topic, q.Partition, wire.NoEpoch)
-	if err == nil && part == nil {
-		err = wire.NotLeaderOrFollower
-	}
+	first, past, _, err := ps.leadingHistory(q.Topic, q.Partition, wire.NoEpoch)
 	if err != nil {
 		return wire.CutEnd{Err: err}, nil
 	}
 	// The hold begins before the high watermark is read. So no record above the end has replaced one below it.
 	hold := first.Log.Hold()
-	head, start, bytes := part.Tier(), hold.Start, first.Log.Size()
+	head, start, bytes := past.part.Tier(), hold.Start, first.Log.Size()
 	if head != nil {
 		start, bytes = head.LogStart(start), bytes+head.Bytes
 	}
