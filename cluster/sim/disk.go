@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -14,6 +15,8 @@ type batch struct {
 	epoch    wire.LeaderEpoch // leader epoch in which the batch was appended
 	producer wire.ProducerID
 	sequence wire.Sequence
+	kind     batchKind
+	time     int64 // when the producer made the batch, in milliseconds since the start of the simulation
 }
 
 // next returns the offset after the batch.
@@ -23,6 +26,7 @@ func (b batch) next() wire.Offset { return b.base + wire.Offset(b.count) }
 type content struct {
 	start, end wire.Offset
 	batches    []batch
+	producers  []wire.ProducerBatch // state before the first batch; only worlds with tiered storage load it
 	// verified is the offset below which a check has found the batches equal to the committed ones. The next check starts there.
 	verified wire.Offset
 }
@@ -34,6 +38,12 @@ func (c *content) lastEpoch() wire.LeaderEpoch {
 	}
 	return c.batches[len(c.batches)-1].epoch
 }
+
+// StartOffset implements tier.LocalLog.
+func (c *content) StartOffset() wire.Offset { return c.start }
+
+// EndOffset implements tier.LocalLog.
+func (c *content) EndOffset() wire.Offset { return c.end }
 
 // EpochEnd implements replica.Epochs.
 func (c *content) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
@@ -88,6 +98,7 @@ func (c *content) reset(to wire.Offset) {
 
 func (c *content) advanceStart(to wire.Offset) {
 	c.start = max(c.start, to)
+	c.producers = c.producersAt(c.start).Snapshot()
 	c.batches = c.batches[c.index(c.start):]
 }
 
@@ -165,21 +176,25 @@ func (r *replicaActor) requestSync() {
 }
 
 // requestTruncation truncates or resets the log, and then calls done.
-func (r *replicaActor) requestTruncation(to wire.Offset, reset bool, done func()) {
+func (r *replicaActor) requestTruncation(t *replica.Truncation, done func()) {
 	l, w := r.log, r.w
 	l.truncating = true
 	l.generation++
 	w.At(w.syncTime(), &r.process.Process, func() {
-		if reset {
-			l.cache.reset(to)
+		if t.Reset {
+			l.cache.reset(t.To)
+			l.cache.producers = decodeProducers(t.Producers)
 			l.startLost = false
 		} else {
-			l.cache.truncate(to)
+			l.cache.truncate(t.To)
 		}
 		l.durable = l.cache
 		l.flushed = min(l.flushed, l.cache.end)
-		if reset {
+		if t.Reset {
 			l.flushed = l.cache.end
+			if w.mutant == EmptyLogBeforeProducers {
+				l.durable.producers = nil
+			}
 		}
 		l.truncating = false
 		w.stats.Truncations++

@@ -14,7 +14,9 @@ import (
 // that all logs become equal.
 const calmProducing = 12 * time.Second
 
-func (w *World) producersStopped() bool { return w.Now() > w.profile.healing()+calmProducing }
+func (w *World) producersStopped() bool {
+	return w.Now() > w.profile.healing()+calmProducing || w.tiers != nil && w.tiers.topicDeleted
+}
 
 // fault injects one of the faults that the profile enables.
 func (w *World) fault() {

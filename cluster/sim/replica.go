@@ -259,8 +259,8 @@ func (r *replicaActor) truncate(t *replica.Truncation) {
 		r.note("truncates its log to %d", t.To)
 	}
 	follower := r.follower
-	r.requestTruncation(t.To, t.Reset, func() {
-		if r.follower == follower && r.running() {
+	r.requestTruncation(t, func() {
+		if follower != nil && r.follower == follower && r.running() {
 			r.performFollowing(follower.Truncated(r.followerLog()))
 			r.watermark = follower.HighWatermark()
 		}
@@ -273,6 +273,10 @@ func (r *replicaActor) truncate(t *replica.Truncation) {
 
 // loadProducers rebuilds the state of the producers from the log.
 func (r *replicaActor) loadProducers() {
+	if r.w.tiers != nil {
+		r.producers = r.log.cache.producersAt(r.log.cache.end)
+		return
+	}
 	r.producers = replica.NewProducers()
 	for _, b := range r.log.cache.batches {
 		r.producers.Appended(producerBatch(b), b.base, 0)
@@ -280,7 +284,7 @@ func (r *replicaActor) loadProducers() {
 }
 
 func producerBatch(b batch) replica.Batch {
-	return replica.Batch{Producer: b.producer, Sequence: b.sequence, Count: b.count}
+	return replica.Batch{Producer: b.producer, Sequence: b.sequence, Count: b.count, Transactional: b.kind != plain}
 }
 
 // lateCheckpoint returns the high watermark that a stopped process leaves in its checkpoint. The checkpoint may be older than the

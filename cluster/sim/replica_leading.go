@@ -20,7 +20,9 @@ func (r *replicaActor) perform(effects replica.Effects) {
 		r.acknowledgeParked()
 	}
 	for _, d := range effects.Send {
-		r.process.send(d.To, d.Message, nil)
+		if !r.prepareReset(d) {
+			r.process.send(d.To, d.Message, nil)
+		}
 	}
 	if effects.Stream {
 		r.stream()

@@ -114,8 +114,8 @@ func (t *truth) wasCommittedAt(id batchID, at wire.Offset) bool {
 // checkEntry checks the partition after an entry of the metadata log was committed.
 func (t *truth) checkEntry(before, img *metadata.Image) {
 	was, _ := before.Partition(t.w.topic, int32(t.number))
-	is, _ := img.Partition(t.w.topic, int32(t.number))
-	if is.PartitionEpoch == was.PartitionEpoch {
+	is, exists := img.Partition(t.w.topic, int32(t.number))
+	if !exists || is.PartitionEpoch == was.PartitionEpoch {
 		return
 	}
 	t.w.note(nil, "controller: %s", describePartition(t.number, &is))
@@ -123,7 +123,7 @@ func (t *truth) checkEntry(before, img *metadata.Image) {
 		t.w.stats.Elections++
 		if img.Unclean(t.w.topic, int32(t.number)) {
 			t.w.stats.Unclean++
-			if !t.w.profile.Unclean {
+			if !t.w.profile.Unclean && !t.lossy {
 				t.w.Violate("p%d: unclean election: %s", t.number, describePartition(t.number, &is))
 			}
 			t.lossy = true

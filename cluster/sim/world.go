@@ -25,6 +25,7 @@ type World struct {
 	stats      Stats
 
 	balancer *balancer // nil unless the world simulates the planner; see balancing.go
+	tiers    *tiers    // nil unless the world simulates tiered storage; see tiering.go
 
 	inquiries uint64 // number of inquiries so far, and id of the newest one; see inquiry.go
 }
@@ -64,15 +65,19 @@ func Run(seed uint64, focus, mutant Mutant, trace io.Writer) Result {
 	}
 	w.Guard(w.heal)
 	w.Until(w.profile.healing() + w.profile.Calm)
-	// A damaged replica may need more time to copy the missing records and to return to the ISR (damage.go).
+	w.awaitRefills()
+	w.Guard(w.checkHealed)
+	return Result{Outcome: w.Outcome(), Profile: w.profile, Stats: w.stats}
+}
+
+// awaitRefills gives damaged replicas more time to copy the missing records and to return to the ISR (damage.go).
+func (w *World) awaitRefills() {
 	for range 3 {
 		if !w.refilling() {
 			break
 		}
 		w.Until(w.Now() + w.profile.Calm)
 	}
-	w.Guard(w.checkHealed)
-	return Result{Outcome: w.Outcome(), Profile: w.profile, Stats: w.stats}
 }
 
 // nameWidth is the width of the column with broker names in a trace.

@@ -72,13 +72,14 @@ var mayImport = map[string][]string{
 	"cluster/bootstrap":               {"wire"},
 	"cluster/recording":               {"wire"},
 	"cluster/recording/recordingtest": {"cluster/recording"},
-	"cluster/sim":                     {"wire", "cluster/balance", "cluster/replica", "cluster/metadata", "cluster/sim/play"},
+	"cluster/sim":                     {"wire", "cluster/balance", "cluster/replica", "cluster/metadata", "cluster/tier", "cluster/sim/play"},
 	"cluster/sim/groups":              {"wire", "wire/rights/rightstest", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/backup", "cluster/sim/play"},
 	"cluster/sim/shares":              {"wire", "cluster/share", "cluster/sim/play"},
 	"cluster/sim/balancing":           {},
+	"cluster/sim/tiering":             {},
 	"cluster/sim/play":                {},
-	"cluster/sim/playtest":            {"cluster/sim/play"},
+	"cluster/sim/playtest":            {"wire/slow", "cluster/sim/play"},
 
 	// actors/planted has deliberate bugs, which only special builds turn on. The other packages build on each other:
 	// actors/replica and actors/controller on actors/system, actors/coordinator on actors/replica, and actors/group,

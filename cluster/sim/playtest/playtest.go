@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/sim/play"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 var (
@@ -34,6 +35,17 @@ var (
 // fullSeeds is the number of seeds of a full test. In such a test, every kind of event must happen with at least one seed, so that
 // no event remains untested. The default of -sim.seeds is lower, because the race detector makes simulations slow.
 const fullSeeds = 200
+
+// SkipByDefault skips a test unless -run or a flag of the simulation asks for it. It is for simulators that take
+// seconds with the race detector.
+func SkipByDefault(t *testing.T) {
+	t.Helper()
+	asked := false
+	flag.Visit(func(f *flag.Flag) { asked = asked || strings.HasPrefix(f.Name, "sim.") })
+	if !asked {
+		slow.Test(t)
+	}
+}
 
 // Simulator is the simulator under test. The type parameter Stats is a struct with a counter for each kind of event.
 type Simulator[Profile, Stats comparable] struct {
