@@ -86,7 +86,7 @@ func (w *World) loseOldest(m *machine) {
 	d.cache.advanceStart(d.cache.start + 1 + wire.Offset(w.Random.Int64N(int64(committed-d.cache.start))))
 	w.note(m, "p%d: the records below %d are removed from the disk", i, d.cache.start)
 	d.durable, d.refilling, d.startLost = d.cache, true, w.mutant != LostStartKept
-	m.lostData = true
+	m.lostData, w.truths[i].lostStart = true, max(w.truths[i].lostStart, d.cache.start)
 	w.scheduleRestart(m)
 }
 

@@ -120,6 +120,7 @@ func drawTieringProfile(random *rand.Rand, focus Mutant) TieringProfile {
 		p.Transactions = false // without tiering, a new follower does not learn of transactions below the log start
 	}
 	TieringMutants.Focus(focus, &p)
+	p.Unclean = p.Unclean || p.Recover // after a recovery, the only disk in the ISR may fail
 	return p
 }
 
@@ -132,6 +133,7 @@ func (t *tiers) create() {
 	w.create()
 	t.repeat(nil, 500*time.Millisecond, (&droppedSweeper{}).sweep)
 	t.repeat(nil, 200*time.Millisecond, (*job).consume)
+	t.repeat(nil, 3*time.Second, (*job).repeatDeletions)
 	if t.profile.Backups {
 		t.repeat(nil, 4*time.Second, (*job).backUp)
 	}

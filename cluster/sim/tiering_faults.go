@@ -21,28 +21,44 @@ func (t *tiers) fault() {
 	)
 }
 
-// trim deletes records, as a DeleteRecords request does.
+// trim deletes the records below a random offset.
 func (t *tiers) trim() {
 	w, truth := t.w, t.truths[t.w.Random.IntN(len(t.truths))]
 	r := w.anyLeader(truth.partition)
 	if r == nil {
 		return
 	}
-	head, tiered := r.tier()
+	head, _ := r.tier()
 	before := r.logStart() + wire.Offset(w.Random.Int64N(int64(r.watermark-r.logStart())+1))
 	if w.Chance(20) {
 		before = min(head.End, r.watermark)
 	}
 	truth.expendable = max(truth.expendable, before)
+	t.deleteRecords(r, before)
+}
+
+// repeatDeletions is the operator who deletes the records again that a recovery has revived without their objects.
+func (j *job) repeatDeletions() error {
+	for _, truth := range j.truths {
+		if r := j.w.anyLeader(truth.partition); r != nil && truth.revived {
+			j.deleteRecords(r, min(truth.expendable, r.watermark))
+		}
+	}
+	return nil
+}
+
+// deleteRecords handles a DeleteRecords request.
+func (t *tiers) deleteRecords(r *replicaActor, before wire.Offset) {
+	head, tiered := r.tier()
 	if !tiered {
 		r.deleteRecords(before)
 		return
 	}
-	answer := func() { truth.checkTrimmed(head.ID, before) }
+	answer := func() { t.truths[r.partition].checkTrimmed(head.ID, before) }
 	r.process.commandTier(metadata.TrimTier{
 		TierLeader: r.process.tierLeader(r.partition, r.epoch), Before: before, LastEpoch: r.log.cache.epochBefore(before),
 	}, answer)
-	if w.mutant == TrimAnswersEarly {
+	if t.w.mutant == TrimAnswersEarly {
 		answer()
 	}
 }

@@ -46,7 +46,9 @@ var TieringMutants = play.Mutants[TieringProfile]{
 	{Name: HeadForOldSequence, Does: "the controller accepts a proposal that replaces an older head", Focus: diverging},
 	{Name: UploadUncommitted, Does: "a leader uploads records above the high watermark"},
 	{Name: RemovalBeforeCommit, Does: "a leader removes segments once it has put their records"},
-	{Name: RecoveryKeepsHead, Does: "the old head stays after a recovery", Focus: func(p *TieringProfile) { p.Recover = true }},
+	{Name: RecoveryKeepsHead, Does: "the old head stays after a recovery", Focus: func(p *TieringProfile) {
+		p.Recover, p.Trim = true, true
+	}},
 	{Name: UncleanLeaderWins, Does: "a leader does not compare its log with the tier", Focus: diverging},
 	{Name: OnlyOffsetsCompared, Does: "a leader compares only the end of its log with the tier", Focus: diverging},
 	{Name: TrimAnswersEarly, Does: "DeleteRecords is answered before the head is committed"},
@@ -58,13 +60,16 @@ var TieringMutants = play.Mutants[TieringProfile]{
 	{Name: FailedDownloadOutOfRange, Does: "a failed download gives OFFSET_OUT_OF_RANGE"},
 	{Name: ResetWithoutProducers, Does: "a follower that skips the tier gets no producers"},
 	{Name: EmptyLogBeforeProducers, Does: "the empty log of a follower is durable before its producers", Focus: func(p *TieringProfile) {
-		p.Power, p.SlowDisks, p.Switch, p.Unclean, p.Recover = true, true, false, false, false
+		p.Profile, p.Switch, p.Recover = withoutFaults(&p.Profile), false, false
+		p.Power, p.Wipe, p.SlowDisks, p.FaultEvery = true, true, true, time.Second
 	}},
 	{Name: SweepIgnoresSequence, Does: "the sweeper deletes every object that its head does not name"},
 	{Name: SweepIgnoresBackups, Does: "the sweepers delete the objects of complete backups"},
 	{Name: SweepDuringBackup, Does: "the sweepers go on while a backup runs"},
 	{Name: DroppedTierForgotten, Does: "a dropped tier is forgotten after its first sweep"},
-	{Name: SameKeysAgain, Does: "a new tier has the keys of the dropped one"},
+	{Name: SameKeysAgain, Does: "a new tier has the keys of the dropped one", Focus: func(p *TieringProfile) {
+		p.Switch, p.Transactions = true, false
+	}},
 }
 
 // diverging lets single replicas commit records that the next leader lacks.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -29,6 +30,7 @@ type tierTruth struct {
 	objects    []tier.Name // of that head
 	batches    []batch     // of that head
 	doubted    bool
+	revived    bool // a recovery has brought back deleted records whose objects are gone
 	changedAt  time.Duration
 	expendable wire.Offset // records below it may be gone
 }
@@ -36,6 +38,9 @@ type tierTruth struct {
 // committed checks a new entry of the metadata log.
 func (t *tiers) committed(img *metadata.Image) {
 	for _, truth := range t.truths {
+		if log := t.w.truths[truth.partition]; log.lossy { // an unclean leader may have such a disk
+			truth.expendable = max(truth.expendable, log.lostStart)
+		}
 		head, tiered := img.Tier(t.w.topicPartition(truth.partition))
 		if !head.Doubted && (head != truth.head || truth.doubted) {
 			t.w.note(nil, "controller: p%d has the head %+v", truth.partition, head)
@@ -61,7 +66,11 @@ func (t *tierTruth) checkHead(head tier.Head, tiered bool) {
 	}
 	t.head, t.changedAt, log.start = head, w.Now(), max(log.start, head.End)
 	before := t.batches
-	if err := t.readHead(); err != nil {
+	err := t.readHead(head)
+	if t.revived = errors.Is(err, errNotFound) && (t.doubted || t.revived); t.revived {
+		err = t.readHead(head.Trim(t.expendable, wire.NoEpoch))
+	}
+	if err != nil {
 		w.Violate("p%d: with the head %+v: %v", t.partition, head, err)
 	}
 	t.checkSame(before, "the previous head")
@@ -75,9 +84,9 @@ func (t *tierTruth) checkHead(head tier.Head, tiered bool) {
 	}
 }
 
-// readHead collects the objects and batches of the head.
-func (t *tierTruth) readHead() error {
-	h, f := &t.head, t.bucket.folder(t.partition)
+// readHead collects the objects and batches of a head.
+func (t *tierTruth) readHead(h tier.Head) error {
+	f := t.bucket.folder(t.partition)
 	t.objects, t.batches = append(t.objects[:0], h.Manifest), make([]batch, 0, len(t.batches)+32)
 	m, err := f.manifest(h.Manifest)
 	if err != nil {
@@ -191,7 +200,7 @@ func (t *tiers) unfinished() string {
 		}
 	}
 	for _, m := range t.w.machines {
-		if !m.process.hasImage(img) {
+		if m.process == nil || m.process.image != img {
 			return fmt.Sprintf("broker %d lacks the newest image", m.id)
 		}
 	}
@@ -203,11 +212,9 @@ func (t *tiers) unfinished() string {
 			continue
 		}
 		r, end := t.w.anyLeader(i), truth.head.End
-		if r == nil || r.due(end, r.lastStable()) > end || t.w.Now()-truth.changedAt < time.Second {
+		if r == nil || truth.revived || r.due(end, r.lastStable()) > end || t.w.Now()-truth.changedAt < time.Second {
 			return fmt.Sprintf("p%d: the uploads have not ended: %+v", i, truth.head)
 		}
 	}
 	return ""
 }
-
-func (p *process) hasImage(img *metadata.Image) bool { return p != nil && p.image == img }

@@ -110,8 +110,7 @@ func (v *visit) reconcile() error {
 	}
 	if v.head.ID == 0 || v.localStart() > v.head.End {
 		v.stats.Skips++
-		p := v.head.Skip(v.localStart())
-		if err := v.commit(p); err != nil {
+		if err := v.commit(v.head.Skip(v.localStart())); err != nil {
 			return err
 		}
 	}

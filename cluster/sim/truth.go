@@ -15,6 +15,7 @@ type truth struct {
 	number    int // of the partition
 	committed []batch
 	start     wire.Offset // highest log start offset of any leader; replicas may lack the records below it
+	lostStart wire.Offset // highest offset below which a disk has lost the records
 	// lossy is true after an unclean election. Committed records may then be lost, so most checks are skipped.
 	lossy bool
 	// mustRecover is set after an outage if one of the restarted brokers has all committed records. The partition must then get a

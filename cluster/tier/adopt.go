@@ -17,7 +17,9 @@ type Found struct {
 // Adopt proposes a head for metadata that is older than the store. It returns false if the store has no sign of that.
 //
 // After a recovery, the head is doubted. Replicas may have removed records because of heads that are lost. No replica
-// has led since, so the newest complete manifest becomes the head.
+// has led since, so the newest complete manifest becomes the head. If a lost head has deleted records, the new head may
+// name missing objects until these records are deleted again. Adopt does not take a missing object as proof that all older
+// records were deleted: the store may be damaged, incomplete or the wrong one.
 //
 // Otherwise a disk has gone back in time, or this cluster is a copy of one that still runs. The leader may have
 // acknowledged other records than the store has, so it adopts only the records below its own log. And it forks: the
@@ -46,15 +48,8 @@ func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found
 		manifests = slices.DeleteFunc(manifests, func(n Name) bool { return n != h.Manifest })
 	}
 	best, err := h.newest(manifests, exists, &found)
-	if err != nil {
-		return Proposal{}, false, err
-	}
-	if best.Empty() {
-		// A lost head has deleted all records. But a store without any object may be the wrong store, so the head stays.
-		if h.Doubted && len(found.Objects) > 0 {
-			p.Next.moveStart(h.End)
-		}
-		return p, h.Doubted || outdated, nil
+	if err != nil || best.Empty() {
+		return p, h.Doubted || outdated, err
 	}
 	if !h.Doubted && best.End > localStart {
 		best.End, best.LastEpoch = localStart, wire.NoEpoch
@@ -77,36 +72,32 @@ func (h *Head) newest(manifests []Name, exists map[Name]bool, found *Found) (bes
 		if err != nil {
 			return Head{}, err
 		}
-		present := func(object Name) bool { return exists[object] || object.Tier != name.Tier }
-		start, end, err := m.complete(h.Start, found.Pages, present)
+		present := func(e Entry) bool { return exists[e.Object] || e.Object.Tier != name.Tier }
+		end := sum(m.Entries).To
+		last, err := m.first(max(end-1, h.Start), end, found.Pages, present)
 		if err != nil {
 			return Head{}, err
 		}
-		if start < end && end > best.End {
-			best = Head{Manifest: name, Start: start, End: end, LastEpoch: m.EpochAt(end - 1)}
+		if last.To <= best.End {
+			continue
 		}
+		start := h.Start
+		if len(m.Epochs) > 0 { // the first entry may begin with deleted records, whose epochs are gone
+			start = max(start, m.Epochs[0].Start)
+		}
+		first, err := m.first(start, end, found.Pages, present) // retention has deleted the chunks before it
+		if err != nil {
+			return Head{}, err
+		}
+		best = Head{Manifest: name, Start: max(start, first.From), End: end, LastEpoch: m.EpochAt(end - 1)}
 	}
 	return best, nil
 }
 
-// complete returns the offsets after the last missing object, from an offset on. The sweeper deletes expired objects in
-// any order, so the objects before a missing one have expired too.
-func (m *Manifest) complete(from wire.Offset, pages Pages, present func(Name) bool) (start, end wire.Offset, err error) {
-	all := sum(m.Entries)
-	start = max(from, all.From)
-	if len(m.Epochs) > 0 { // the first entry may begin with deleted records, whose epochs are gone
-		start = max(start, m.Epochs[0].Start)
+// first returns the first result of Chunks, or the zero Entry.
+func (m *Manifest) first(from, to wire.Offset, pages Pages, wanted func(Entry) bool) (Entry, error) {
+	for chunk, err := range m.Chunks(from, to, pages, wanted) {
+		return chunk, err
 	}
-	exists := func(e Entry) bool {
-		if !present(e.Object) {
-			start = e.To
-		}
-		return start < e.To
-	}
-	for _, err := range m.Chunks(start, all.To, pages, exists) {
-		if err != nil {
-			return 0, 0, err
-		}
-	}
-	return start, all.To, nil
+	return Entry{}, nil
 }

@@ -16,8 +16,9 @@ func TestRecoveryAdoptsNewestCompleteManifest(t *testing.T) {
 		"three attempts":    {func(p *partition) { p.put(1); p.put(3); p.put(2) }, 0, 60},
 		"two leaders":       {func(p *partition) { p.put(3); p.epoch++; p.accept(p.put(1)) }, 0, 40},
 		"half-swept orphan": {func(p *partition) { delete(p.objects, p.put(1).Next.Manifest.As(KindData)) }, 0, 30},
-		"half-swept start":  {func(p *partition) { delete(p.objects, p.chunks()[1].Object) }, 20, 30},
-		"half-swept tier":   {func(p *partition) { delete(p.objects, p.head.Manifest.As(KindData)) }, 30, 30},
+		"swept start":       {func(p *partition) { delete(p.objects, p.chunks()[0].Object) }, 10, 30},
+		"hole":              {func(p *partition) { delete(p.objects, p.chunks()[1].Object) }, 0, 30},
+		"hole at the end":   {func(p *partition) { delete(p.objects, p.head.Manifest.As(KindData)) }, 0, 30},
 		"new beginning":     {func(p *partition) { p.head = p.head.Trim(45, 0); p.accept(p.put(1)) }, 45, 55},
 		"wrong store":       {func(p *partition) { clear(p.objects) }, 0, 30},
 	} {
@@ -30,6 +31,18 @@ func TestRecoveryAdoptsNewestCompleteManifest(t *testing.T) {
 			t.Errorf("%s: head = %+v, want the offsets %d to %d, the same ID and no doubt", name, h, c.start, c.end)
 		}
 	}
+}
+
+func TestRecoveryDoesNotReviveRecordsWithoutEpochs(t *testing.T) {
+	p := newPartition(t, 1)
+	old := p.head
+	p.epoch++
+	p.accept(p.put(3))
+	p.head = p.head.Trim(20, p.epoch)
+	p.accept(p.put(1))
+	p.recoverTo(old)
+	p.adopt(0)
+	p.checkContiguous()
 }
 
 func TestOrphanOfOldLeaderIsNotAdopted(t *testing.T) {

@@ -30,7 +30,7 @@ func TestTierKeepsItsRecordsAndNothingElse(t *testing.T) {
 		p := newPartition(t)
 		var sent []Proposal // in the present leader epoch
 		var heads []Head    // since the last recovery
-		var deleted, uploaded wire.Offset
+		var deleted, swept, uploaded wire.Offset
 		chunks := rapid.IntRange(1, 5)
 		t.Repeat(map[string]func(*rapid.T){
 			"upload": func(t *rapid.T) { p.accept(p.put(chunks.Draw(t, "chunks"))) },
@@ -52,14 +52,14 @@ func TestTierKeepsItsRecordsAndNothingElse(t *testing.T) {
 				sent, deleted = append(sent, proposal), max(deleted, p.head.End-wire.Offset(10*kept))
 			},
 			"sweep": func(t *rapid.T) {
+				swept = p.head.Start
 				p.sweep(slices.DeleteFunc(p.list(), func(Name) bool { return rapid.Bool().Draw(t, "skipped") }))
 			},
 			"recover": func(t *rapid.T) {
-				if len(p.objects) > 0 {
-					p.recoverTo(rapid.SampledFrom(heads).Draw(t, "head"))
-					p.adopt(0)
-					sent, heads = nil, nil
-				}
+				p.recoverTo(rapid.SampledFrom(heads).Draw(t, "head"))
+				p.adopt(0)
+				p.head = p.head.Trim(swept, p.epoch) // the operator repeats the lost deletions
+				sent, heads = nil, nil
 			},
 			"": func(t *rapid.T) {
 				heads, uploaded = append(heads, p.head), max(uploaded, p.head.End)
