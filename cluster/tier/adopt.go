@@ -24,26 +24,30 @@ type Found struct {
 // Otherwise a disk has gone back in time, or this cluster is a copy of one that still runs. The leader may have
 // acknowledged other records than the store has, so it adopts only the records below its own log. And it forks: the
 // partition gets a new ID, and the objects with the old ID are never deleted, since the original may need them.
+//
+// One upload beyond the head proves neither, and causes no fork. The leader adopts it if its disk lacks the records.
+// Otherwise the proposal only raises the sequence number, which makes that upload garbage.
 func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found) (Proposal, bool, error) {
 	p, exists, outdated := h.Propose(), make(map[Name]bool, len(found.Objects)), false
 	var manifests []Name
 	for _, n := range found.Objects {
 		exists[n] = true
 		outdated = outdated || n.Tier == h.ID && h.Outdated(n, epoch)
+		p.Fork = p.Fork || n.Tier == h.ID && h.precedes(n, epoch)
 		p.Next.Sequence = max(p.Next.Sequence, n.Sequence+1)
 		later := n.Sequence > h.Sequence || n.Tier != h.ID && n.Sequence > h.Manifest.Sequence
 		if n.Kind == KindManifest && (later || n == h.Manifest) {
 			manifests = append(manifests, n)
 		}
 	}
-	p.Next.Doubted, p.Fork = false, !h.Doubted
-	intact := (h.Empty() || exists[h.Manifest]) && localStart <= h.End
+	missing := !h.Empty() && !exists[h.Manifest]
+	p.Next.Doubted, p.Fork = false, p.Fork && !h.Doubted
 	slices.SortFunc(manifests, func(a, b Name) int {
 		return cmp.Or(cmp.Compare(b.Sequence, a.Sequence), cmp.Compare(b.Epoch, a.Epoch))
 	})
-	if intact && !h.Doubted {
-		if !outdated {
-			return Proposal{}, false, nil
+	if !missing && localStart <= h.End && !h.Doubted {
+		if !p.Fork {
+			return p, outdated, nil
 		}
 		manifests = slices.DeleteFunc(manifests, func(n Name) bool { return n != h.Manifest })
 	}
@@ -51,6 +55,7 @@ func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found
 	if err != nil || best.Empty() {
 		return p, h.Doubted || outdated, err
 	}
+	p.Fork = p.Fork || missing && !h.Doubted
 	if !h.Doubted && best.End > localStart {
 		best.End, best.LastEpoch = localStart, wire.NoEpoch
 	}

@@ -45,11 +45,18 @@ func TestRecoveryDoesNotReviveRecordsWithoutEpochs(t *testing.T) {
 	p.checkContiguous()
 }
 
-func TestOrphanOfOldLeaderIsNotAdopted(t *testing.T) {
-	p := newPartition(t, 4)
-	p.put(1)
-	if p.epoch++; p.adopt(40) || p.pageReads > 0 {
-		t.Errorf("head = %+v after %d pages, want no proposal and no download", p.head, p.pageReads)
+func TestUploadOfOldLeaderIsAdoptedOrSweptWithoutFork(t *testing.T) {
+	for localStart, objects := range map[wire.Offset]int{10: 2, 20: 3} {
+		p := newPartition(t, 1)
+		p.put(1)
+		p.epoch++
+		p.adopt(localStart)
+		if p.sweep(p.list()); p.head.ID != 1 || p.head.End != localStart || len(p.objects) != objects {
+			t.Errorf("head = %+v with %d objects, want ID 1 and end %d with %d", p.head, len(p.objects), localStart, objects)
+		}
+		if p.adopt(localStart) {
+			t.Errorf("head after a second survey = %+v, want no proposal", p.head)
+		}
 	}
 }
 

@@ -33,7 +33,7 @@ func TestUnreadablePageFailsEveryRule(t *testing.T) {
 	m, h, errs := p.manifest(), p.head, make(map[string]error)
 	broken := func(Entry) ([]Entry, error) { return nil, errMissing }
 	_, errs["Sum"] = m.Sum(5, 40, broken)
-	_, _, errs["Retain"] = m.Retain(&h, Limit{}, Unsent{}, time.Time{}, broken)
+	_, _, errs["Retain"] = m.Retain(&h, Limit{-1, 100}, Unsent{}, time.Time{}, broken)
 	_, errs["Garbage"] = m.Garbage(&h, 0, p.list(), broken)
 	h.End, h.Doubted = 35, true
 	_, errs["Extend"] = m.Extend(&h, Upload{}, broken, 4)

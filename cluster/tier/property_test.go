@@ -69,6 +69,7 @@ func TestTierKeepsItsRecordsAndNothingElse(t *testing.T) {
 			},
 		})
 		p.epoch++
+		p.adopt(0)
 		p.sweep(p.list())
 		for _, name := range p.list() {
 			names := func(e Entry) bool { return e.Object == name && e.To > p.head.Start }

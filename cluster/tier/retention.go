@@ -37,17 +37,33 @@ type Unsent struct {
 	ExpiredEpoch wire.LeaderEpoch // leader epoch of the record before Expired
 }
 
+// expiredPages returns the start of a head without the pages that have expired as a whole. It downloads nothing, so
+// a damaged page stops retention only until that page expires.
+func (m *Manifest) expiredPages(h *Head, limit Limit, local Unsent, now time.Time) wire.Offset {
+	entries := above(m.Entries, h.Start)
+	entries = entries[:len(entries)-len(above(entries, h.End))]
+	start, size := h.Start, sum(entries).Bytes+local.Bytes
+	for _, e := range entries {
+		if e.Object.Kind != KindPage || !limit.Expires(e, size, now) {
+			break
+		}
+		start, size = e.To, size-e.Bytes
+	}
+	return start
+}
+
 // Retain proposes a head without the expired records. It also corrects the size, which Head.Trim cannot know. The
 // second result is the oldest chunk that stays: nothing more expires before that chunk.
 func (m *Manifest) Retain(h *Head, limit Limit, local Unsent, now time.Time, pages Pages) (Proposal, Entry, error) {
-	total, err := m.Sum(h.Start, h.End, pages)
+	start := m.expiredPages(h, limit, local, now)
+	total, err := m.Sum(start, h.End, pages)
 	if err != nil {
 		return Proposal{}, Entry{}, err
 	}
 	p := h.Propose()
 	next := &p.Next
-	next.Bytes, next.Objects = total.Bytes, total.Objects
-	for chunk, err := range m.Chunks(h.Start, h.End, pages, nil) {
+	next.Start, next.Bytes, next.Objects = start, total.Bytes, total.Objects
+	for chunk, err := range m.Chunks(start, h.End, pages, nil) {
 		if err != nil || !limit.Expires(chunk, next.Bytes+local.Bytes, now) {
 			return p, chunk, err
 		}

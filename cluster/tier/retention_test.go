@@ -33,3 +33,13 @@ func TestRetainDropsOnlyChunksBeyondLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingPageExpires(t *testing.T) {
+	p := newPartition(t, 4, 1)
+	p.head = p.head.Trim(15, 0)
+	delete(p.objects, p.manifest().Entries[0].Object)
+	proposal, _, err := p.manifest().Retain(&p.head, Limit{-1, 100}, Unsent{}, time.Time{}, p.pages)
+	if next := proposal.Next; err != nil || next.Start != 40 || next.Bytes != 100 {
+		t.Errorf("Retain = %+v, %v; want 100 bytes from offset 40 on", next, err)
+	}
+}

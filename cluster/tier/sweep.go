@@ -6,9 +6,15 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Outdated reports whether an object in the head's folder comes from a time that the image of a leader does not have.
-// Either the leader was replaced, or the metadata has gone back. The leader must delete nothing then: see Adopt.
+// Outdated reports whether an object in the head's folder may come from a time that the image of a leader does not have.
+// The leader may have been replaced, or the metadata may have gone back. Adopt must run before the next sweep.
 func (h *Head) Outdated(object Name, epoch wire.LeaderEpoch) bool {
+	return h.precedes(object, epoch) || object.Sequence > h.Sequence && object.Epoch < epoch
+}
+
+// precedes reports whether an object certainly comes from such a time. An object with the next sequence number may also
+// be an unfinished upload of an earlier leader.
+func (h *Head) precedes(object Name, epoch wire.LeaderEpoch) bool {
 	return object.Sequence > h.Sequence+1 || object.Epoch > epoch
 }
 
@@ -32,7 +38,6 @@ func (m *Manifest) Garbage(h *Head, epoch wire.LeaderEpoch, listed []Name, pages
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(listed), func(n Name) bool {
-		mayBeAccepted := n.Sequence > h.Sequence && n.Epoch >= epoch
-		return needed[n] || mayBeAccepted || n.Tier != h.ID || h.Doubted || h.Outdated(n, epoch)
+		return needed[n] || n.Sequence > h.Sequence || n.Tier != h.ID || h.Doubted || h.Outdated(n, epoch)
 	}), nil
 }

@@ -8,11 +8,11 @@ func TestUnnamedObjectIsGarbageOnlyIfNoHeadCanNameIt(t *testing.T) {
 		doubted, want bool
 	}{
 		"lost attempt":          {Name{Sequence: 2, Epoch: 5}, false, true},
-		"upload of old leader":  {Name{Sequence: 3, Epoch: 4}, false, true},
+		"upload of old leader":  {Name{Sequence: 3, Epoch: 4}, false, false},
 		"running upload":        {Name{Sequence: 3, Epoch: 5}, false, false},
 		"upload of next leader": {Name{Sequence: 2, Epoch: 6}, false, false},
 		"upload of a lost head": {Name{Sequence: 4, Epoch: 4}, false, false},
-		"after a recovery":      {Name{Sequence: 3, Epoch: 4}, true, false},
+		"after a recovery":      {Name{Sequence: 2, Epoch: 4}, true, false},
 	} {
 		p := newPartition(t, 1)
 		p.epoch, p.head.Doubted, c.object.Tier = 5, c.doubted, p.head.ID
