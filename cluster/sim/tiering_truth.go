@@ -31,6 +31,7 @@ type tierTruth struct {
 	batches    []batch     // of that head
 	doubted    bool
 	revived    bool // a recovery has brought back deleted records whose objects are gone
+	gapped     bool // a leader of this tier has lacked the records after the tier end
 	changedAt  time.Duration
 	expendable wire.Offset // records below it may be gone
 }
@@ -58,7 +59,7 @@ func (t *tierTruth) checkHead(head tier.Head, tiered bool) {
 	}
 	switch {
 	case !tiered:
-		t.expendable = max(t.expendable, old.End)
+		t.expendable, t.gapped = max(t.expendable, old.End), false
 	case falls:
 		w.Violate("p%d: the head falls from %+v to %+v", t.partition, old, head)
 	case head.Start > t.expendable:
@@ -110,7 +111,7 @@ func (t *tierTruth) readHead(h tier.Head) error {
 			return err
 		}
 		for _, b := range c.batches {
-			if epoch := m.EpochAt(max(b.base, from)); epoch != b.epoch {
+			if epoch := m.EpochAt(max(b.base, from)); epoch != b.epoch && !t.mixed() {
 				return fmt.Errorf("the manifest has epoch %d for %+v", epoch, b)
 			}
 		}
@@ -135,9 +136,15 @@ func (t *tierTruth) checkSame(batches []batch, owner string) {
 	}
 }
 
+// mixed reports whether the tier may join the logs of two unclean leaders. No rule can compare them across a gap.
+func (t *tierTruth) mixed() bool { return t.gapped && t.w.truths[t.partition].lossy }
+
 func (t *tierTruth) checkContinued(leader *replicaActor) {
 	c := &leader.log.cache
-	if t.checkSame(between(c.batches, c.start, t.head.End), "the leader"); c.end < t.head.End {
+	if !t.mixed() {
+		t.checkSame(between(c.batches, c.start, t.head.End), "the leader")
+	}
+	if c.end < t.head.End {
 		t.w.Violate("p%d: the leader's log ends at %d, below the tier end %d", t.partition, c.end, t.head.End)
 	}
 }
@@ -148,6 +155,7 @@ func (t *tierTruth) checkLeader(r *replicaActor, head *tier.Head) {
 		t.checkContinued(r)
 	}
 	log, c := t.w.truths[t.partition], &r.log.cache
+	t.gapped = t.gapped || head.ID != 0 && c.start > head.End
 	if log.lossy || t.profile.Switch { // without tiering, a Reset has no producers
 		return
 	}
