@@ -32,7 +32,7 @@ func (m *Truncate) fields(c *codec) {
 	if c.more() {
 		c.bool(&m.Refill)
 	}
-	if c.more() && (c.reads() || m.Producers != "") {
+	if c.more() {
 		text(c, &m.Producers)
 	}
 }

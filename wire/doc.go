@@ -5,7 +5,8 @@
 //
 //	identifiers    ids.go: brokers, topics, partitions, epochs, offsets and producers; uuid.go: new ids
 //	errors         errors.go: Kafka's error codes; an ErrorCode is an error
-//	records        replication.go: requests to a replica and its replies, such as Produce and Fetch; parking.go: fetches
+//	records        replication.go: requests to a replica and its replies, such as Produce and Fetch;
+//	               pending.go: downloads from tiered storage; parking.go: fetches
 //	               that wait; records.go: batches in a segment file, which a replica lends to a listener
 //	memory         buffer.go: pooled bytes with a reference count; memory.go, budget.go: limits on the memory of
 //	               requests; listing.go: the memory of an answer that lists every partition

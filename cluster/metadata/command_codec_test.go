@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -78,6 +79,9 @@ func everyCommand() []struct {
 		{RestoreSettings{Number: 2, Settings: []Setting{{"k", "v"}}, NextProducerID: 1 << 40}, err},
 		{RestoreTopics{Number: 2, Topics: someSaved().Topics, Last: true}, err},
 		{EndRestore{Number: 2, Failure: "missing"}, err},
+		{AdvanceTier{TierLeader{tp[0], 1, 2}, tier.Proposal{Next: someTierHead, Previous: 1, Fork: true}}, err},
+		{TrimTier{TierLeader{tp[0], 1, 2}, 3, 4}, err},
+		{ForgetTiers{[]DroppedTier{{tp[0], 5}}}, nil},
 		{GrowInternalTopics{Factor: 2}, 3},
 		{ReportReplicas{Broker: 1, Incarnation: 2, Replicas: []ReportedReplica{{Topic: id, Partition: 3, LastEpoch: 4, End: 5, LostBelow: 2}}}, err},
 		{ElectReported{Patient: true}, nil},

@@ -85,6 +85,8 @@ func everyRecord() []Record {
 			Order: BackupOrder{BeginBackup{wire.CreateBackup{Exclude: []string{"t*"}, Full: true}, 7}, 3, someBackup().Time}, Running: true,
 			Last: someBackup(), Base: "b", LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},
 		}},
+		&TierChanged{PartitionRef{1, 2}, someTierHead},
+		&TiersForgotten{[]DroppedTier{{wire.TopicPartition{Topic: wire.TopicID{1}, Partition: 2}, 3}}},
 		&RestoreChanged{NextProducerID: 1 << 40, Restore: Restore{
 			BeginRestore: someRestore(), Number: 2, Began: someBackup().Time, Ended: someBackup().Time, Failure: "missing",
 			Created: true, first: 3, end: 4, recoveryEpoch: 5,

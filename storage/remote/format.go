@@ -41,7 +41,10 @@ func appendFixed(b []byte, values ...any) []byte {
 func encodeList(name tier.Name, m *tier.Manifest) []byte {
 	head := listHead{Name: name, Entries: uint32(len(m.Entries)), Epochs: uint32(len(m.Epochs))}
 	copy(head.Magic[:], listMagic)
-	b := appendFixed(nil, head, m.Entries, m.Epochs)
+	return withChecksum(appendFixed(nil, head, m.Entries, m.Epochs))
+}
+
+func withChecksum(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
