@@ -36,6 +36,7 @@ func (h *Host) reportLogEnds(image *metadata.Local) {
 	for tp := range image.AwaitingReportOf(h.Sys.Self) {
 		part := h.Partitions.Find(tp.Topic, tp.Partition)
 		if part == nil {
+			h.unreported = true // a restored topic waits until an earlier topic with its name is removed
 			continue
 		}
 		if part.view.Load() != nil {
