@@ -45,7 +45,11 @@ func TestHangingStoreKeepsRecordsOnDiskAndFailsOnlyOldReads(t *testing.T) {
 		b.write(10)
 		b.offload()
 		b.hang()
+		since := time.Now().UnixMilli()
 		b.write(10)
+		if got := b.lookUp(since); got.Offset != 40 {
+			t.Errorf("search for a time on the disk = %+v, want offset 40", got)
+		}
 		if f, _ := b.fetch(readCommitted(b.orders, 0)); !errors.Is(f.Err, wire.KafkaStorageError) {
 			t.Errorf("fetch of an old record = %v, want KAFKA_STORAGE_ERROR", f.Err)
 		}
@@ -173,5 +177,58 @@ func TestOlderCopyOfClusterKeepsItsHistoryAndDeletesNoObjectOfOriginal(t *testin
 		b.expectBatches(append(want, fetchedBatch{bytes: acknowledged}))
 		b.any().DeleteTopics(t.Context(), []wire.TopicRef{{Name: "orders"}})
 		b.await("the store has exactly the objects of the original", func() bool { return slices.Equal(b.keys(""), original) })
+	})
+}
+
+func TestReplicaThatCopiedSeveralSegmentsAtOnceKeepsProducersOfUploadedBatches(t *testing.T) {
+	withTierBed(t, 2, onlyFirst, func(_ *testing.T, b *tierBed) {
+		b.set("internal.segment.bytes", "100000")
+		b.commitBatch(b.orders, recordsOf(4, 77, 0), "")
+		b.write(12)
+		want := b.readAll()
+		b.set("internal.segment.bytes", "600")
+		b.move(2)
+		b.await("broker 2 leads", func() bool { return b.lead().Self() == 2 })
+		b.set("remote.storage.enable", "true", "local.retention.bytes", "1")
+		b.await("the first batch has left the disk", func() bool { return b.logOn(2, b.orders).StartOffset() > 0 })
+		time.Sleep(2 * time.Second)
+		b.kill(2)
+		b.start(2)
+		b.move(1)
+		b.await("broker 1 leads", func() bool { return b.lead().Self() == 1 })
+		b.commitBatch(b.orders, recordsOf(4, 77, 0), "")
+		b.expectBatches(want)
+	})
+}
+
+func TestReadersOfLostRecordsGoBackAfterUncleanElectionThatIsOnlyInTier(t *testing.T) {
+	slow.Test(t)
+	withTierBed(t, 5, onlyFirst, func(t *testing.T, b *tierBed) {
+		jobs := wire.NewTopic{Name: "jobs", Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{4, 5}}}
+		b.orders, b.name = b.any().CreateTopics(t.Context(), []wire.NewTopic{jobs}, false)[0].ID, "jobs"
+		b.set("unclean.leader.election.enable", "true")
+		b.inSync(b.orders, 1, 2)
+		b.any().fromStart("workers")
+		member := joinShare(t, "workers", "a", b.memberOrAny)
+		b.write(1)
+		b.kill(5)
+		b.inSync(b.orders, 1, 1)
+		b.write(1)
+		q := readCommitted(b.orders, 8)
+		q.LastFetchedEpoch = b.logOn(4, b.orders).LastEpoch()
+		wantTaken(t, "records from the first leader", member.take(10), 1, 0, 7)
+		member.mustAcknowledge(wire.AcknowledgeAccept, 0, 7)
+		b.kill(4)
+		b.start(5)
+		time.Sleep(time.Minute) // for the election
+		b.write(2)
+		b.enable()
+		b.offload()
+		var got map[wire.Offset]int16
+		b.await("the member has records", func() bool { got = member.take(10); return len(got) > 0 })
+		wantTaken(t, "records after the unclean election", got, 1, 4, 11)
+		if f, _ := b.fetch(q); f.Diverging == nil || f.Diverging.EndOffset != 4 {
+			t.Errorf("fetch after the lost records = %+v, want a log that diverges at offset 4", f)
+		}
 	})
 }

@@ -54,6 +54,7 @@ func (l *Log) dropBelowStart() error {
 	l.mu.Lock()
 	dropped := l.detachOldest(n)
 	l.mu.Unlock()
+	l.keepProducers(dropped)
 	l.discard(dropped)
 	return nil
 }
@@ -214,6 +215,7 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	l.mu.Unlock()
 	l.dir.due.Or(dueStarts)
 	l.dir.track(l) // first, so that the keeper saves the epochs before it removes the files
+	l.keepProducers(dropped)
 	l.discard(dropped)
 	l.dir.log.Info("segments removed by retention", "topic", l.ref.Topic, "partition", l.ref.Partition, "segments", n, "offset", l.StartOffset())
 	return l.StartOffset(), n, nil

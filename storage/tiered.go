@@ -94,7 +94,8 @@ func (l *Log) ExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, n
 	}
 }
 
-// ProducersAt is like RecoverProducers, for the state at an offset. Any goroutine may call it at any time.
+// ProducersAt is like RecoverProducers, for the state at an offset. Any goroutine may call it at any time. Without
+// a snapshot, load gets nil, and the replay begins at the log start.
 func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) error {
 	generation := l.Generation()
 	first, _, _, _ := l.segmentAt(0)
@@ -113,14 +114,26 @@ func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), r
 	return err
 }
 
+// keepProducers requests a snapshot if a tiered log has dropped segments, and has none at its new first segment. A
+// crash can lose that snapshot, and a truncation begins a segment without one.
+func (l *Log) keepProducers(dropped []*segment) {
+	if len(dropped) > 0 && l.opened.Load() && l.lacksFirstSnapshot() {
+		l.snapshotProducers(l.EndOffset())
+	}
+}
+
+func (l *Log) lacksFirstSnapshot() bool {
+	first, _, _, _ := l.segmentAt(0)
+	_, written := l.snapshotBelow(first.base)
+	return l.config.Load().Tiered && first.base > 0 && !written
+}
+
 // AwaitSnapshot waits until the snapshot at the first segment of a tiered log is written, if one was requested. Local
 // retention can remove the batches before it sooner than the keeper writes it.
 func (l *Log) AwaitSnapshot() {
-	first, _, _, _ := l.segmentAt(0)
-	if _, written := l.snapshotBelow(first.base); written || first.base == 0 || !l.config.Load().Tiered {
-		return
+	if l.lacksFirstSnapshot() {
+		l.dir.keeper.tick()
 	}
-	l.dir.keeper.tick()
 }
 
 // EncodeProducers returns the state of producers in the format of a snapshot file, for RequestReset.

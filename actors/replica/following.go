@@ -166,6 +166,8 @@ func (r *replicaActor) onAppend(ctx actor.Context, m *wire.Append) {
 // removes this replica from the ISR if it lags for too long. If the batches belong to several segments, the first batches
 // may be written even if a later write fails.
 func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, written bool) {
+	r.writing = m.Batches
+	defer func() { r.writing = nil }()
 	_, err := r.log.AppendReplicated(m.Batches)
 	if err != nil {
 		r.metrics.refuse(wire.Code(err))
@@ -178,9 +180,15 @@ func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, w
 	if end == m.PrevOffset {
 		return effects, false
 	}
-	now := r.sys.Now().UnixMilli()
-	for rest := m.Batches; len(rest) > 0; {
-		head, batch, after, err := record.Next(rest)
+	r.accountWritten()
+	return r.follower.Written(m, end, r.log.LastEpoch()), true
+}
+
+// accountWritten adds the batches of r.writing that the log has by now to the state of the producers.
+func (r *replicaActor) accountWritten() {
+	end, now := r.log.EndOffset(), r.sys.Now().UnixMilli()
+	for len(r.writing) > 0 {
+		head, batch, after, err := record.Next(r.writing)
 		if err != nil {
 			panic("actors: a batch that was appended cannot be read: " + err.Error())
 		}
@@ -191,10 +199,9 @@ func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, w
 			r.account(&head, batch, now)
 		}
 		r.partition.appended.replicated(&head, int64(head.LastOffsetDelta)+1, int64(len(batch)))
-		rest = after
+		r.writing = after
 	}
 	r.accounted = end
-	return r.follower.Written(m, end, r.log.LastEpoch()), true
 }
 
 // performFollower carries out the effects that a method of replica.Follower has returned: persist, truncate, advance the

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -158,6 +159,31 @@ func (h history) epochEnd(epoch wire.LeaderEpoch) (wire.EpochEnd, error) {
 		return end, err
 	}
 	return m.EpochEnd(r.Head, epoch, end.EndOffset), nil
+}
+
+// withTieredEpochs completes the ends of the epochs on the disk by those in the tier. It waits for the manifest.
+func (h history) withTieredEpochs(local []wire.EpochEnd) ([]wire.EpochEnd, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	for {
+		r, tiered := h.remote()
+		if !tiered {
+			return local, nil
+		}
+		m, err := r.Manifest()
+		if pending := wire.PendingIn(err); pending != nil && pending.Wait(ctx) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		var ends []wire.EpochEnd
+		for _, e := range m.Epochs {
+			if e.Start < local[0].EndOffset {
+				ends = append(ends, wire.EpochEnd{LeaderEpoch: e.Epoch - 1, EndOffset: e.Start})
+			}
+		}
+		return slices.CompactFunc(append(ends, local...), func(a, b wire.EpochEnd) bool { return a.LeaderEpoch == b.LeaderEpoch }), nil
+	}
 }
 
 // patience is how long a reader without a deadline of its own waits for a download. Its caller tries again later.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // This file reports the log end offsets of this broker's replicas to the controller. The controller needs them after a
@@ -47,6 +48,9 @@ func (h *Host) reportLogEnds(image *metadata.Local) {
 		h.unreported = h.unreported || log == nil
 		if log != nil && len(command.Replicas) < maxReported {
 			report := metadata.ReportedReplica{Topic: tp.Topic, Partition: tp.Partition, LastEpoch: log.LastEpoch(), End: log.EndOffset()}
+			if head, tiered := image.Tier(tp); tiered && report.LastEpoch == wire.NoEpoch && report.End >= head.End && head.End > 0 {
+				report.LastEpoch = head.LastEpoch // the log began at the tier end
+			}
 			if log.StartLost() {
 				report.LostBelow = log.StartOffset()
 			}

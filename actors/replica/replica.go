@@ -40,6 +40,7 @@ type replicaActor struct {
 	generation uint64 // generation of the log, which changes with each truncation
 	producers  *replica.Producers
 	accounted  wire.Offset      // replicaActor.producers includes every batch below this offset
+	writing    []byte           // batches of the leader above that offset, while they are being appended
 	unstable   wire.Offset      // start of the oldest transaction that is open, or has its marker above the high watermark
 	refuses    bool             // this follower could not append the last batches from its leader
 	epoch      wire.LeaderEpoch // highest epoch in which the replica has led or followed
@@ -173,6 +174,9 @@ func (r *replicaActor) onStarted(ctx actor.Context) {
 // That happens if the actor panicked between the append of a batch and the update of the state. snapshotProducers is
 // called while the actor appends, and when the log is closed after the actor has ended.
 func (r *replicaActor) snapshotProducers() []wire.ProducerBatch {
+	if r.writing != nil { // a segment begins between two batches of one Append
+		r.accountWritten()
+	}
 	if r.producers == nil || r.accounted != r.log.EndOffset() {
 		return nil
 	}

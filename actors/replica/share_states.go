@@ -41,7 +41,8 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 	}
 	r.shares[key.Group] = w
 	ps, self, reset, now := r.partitions, r.self, w.config.reset, r.sys.Now()
-	ps.AskShareState(&wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch, Ends: r.epochEnds()}, func(state *wire.ShareState) {
+	q := &wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch, Ends: r.epochEnds()}
+	answered := func(state *wire.ShareState) {
 		loaded := &shareLoaded{window: w, state: state, err: state.Err}
 		if loaded.err != nil || state.StartOffset != wire.NoOffset {
 			ps.Sys.Send(self, loaded)
@@ -51,6 +52,19 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 			loaded.reset, loaded.err = ps.firstShared(key.TopicPartition, reset.Timestamp(now))
 			ps.Sys.Send(self, loaded)
 		})
+	}
+	if r.partition.Tier() == nil || image.UncleanEpoch(key.Topic, key.Partition) == 0 {
+		ps.AskShareState(q, answered)
+		return w
+	}
+	h := ps.history(r.partition, r.log)
+	ps.Sys.Go(func() {
+		var err error
+		if q.Ends, err = h.withTieredEpochs(q.Ends); err != nil {
+			answered(&wire.ShareState{Err: err})
+			return
+		}
+		ps.AskShareState(q, answered)
 	})
 	return w
 }

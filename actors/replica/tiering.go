@@ -129,11 +129,16 @@ func (r *replicaActor) prepareReset(s *stream, reset *wire.Truncate) {
 	}
 	s.resetting = true
 	prepared := &resetPrepared{stream: s, reset: *reset}
-	log, self, sys := r.log, r.self, r.sys
+	log, self, sys, remembered := r.log, r.self, r.sys, r.producers.Before(r.log.StartOffset())
 	sys.Background(func() {
 		producers := replica.NewProducers()
 		load, replay := restoring(producers, sys.Now().UnixMilli())
-		prepared.err = log.ProducersAt(prepared.reset.To, load, replay)
+		prepared.err = log.ProducersAt(prepared.reset.To, func(snapshot []wire.ProducerBatch) {
+			if snapshot == nil {
+				snapshot = remembered
+			}
+			load(snapshot)
+		}, replay)
 		prepared.reset.Producers = storage.EncodeProducers(producers.Newest(maxResetProducers))
 		sys.Send(self, prepared)
 	})

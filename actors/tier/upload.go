@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"errors"
 	"math/rand/v2"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
@@ -84,9 +85,13 @@ func (v *visit) put(bytes int64, put func() error) error {
 	if v.t.copying.wait(v.ctx, bytes) != nil {
 		return errLater
 	}
+	if !v.t.Partitions.Leased() { // the topic may be long deleted, and no sweeper would find the object
+		v.waitsFor(wire.TierController, v.t.Sys.Now())
+		return errors.New("the leader has no contact with a controller")
+	}
 	v.waitsFor(wire.TierStore, v.t.Sys.Now())
 	err := put()
-	if v.ctx.Err() == nil {
+	if err == nil { // Tiers.run counts failures
 		v.t.count(v.leader.TopicPartition, func(c *Counters) { c.Copy.add(bytes, err) })
 	}
 	v.sweeps.expectLate(v.head.Sequence, v.t.Sys.Now())

@@ -3,6 +3,7 @@ package tier
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -54,15 +55,18 @@ func (t *Tiers) run(p *partition, job func(*visit) (bool, error)) (more bool, er
 	if !more || err != nil {
 		p.loaded = nil
 	}
-	if err != nil && !errors.Is(err, errLater) && p.ctx.Err() == nil && p.noteFailure(err) {
-		v.warn("remote storage stands still; the records stay on disk", "err", err)
+	if err != nil && !errors.Is(err, errLater) && p.ctx.Err() == nil {
+		t.count(p.leader.TopicPartition, func(c *Counters) { c.Copy.add(0, err) })
+		if p.noteFailure(err) {
+			v.logger().Warn("upload to remote storage has failed; the records stay on disk", "err", err)
+		}
 	}
 	p.waitsFor(wire.TierRuns, t.Sys.Now())
 	return more, err
 }
 
-func (v *visit) warn(message string, attributes ...any) {
-	v.t.Sys.Logger.With("topic", v.topic, "partition", v.leader.Partition).Warn(message, attributes...) //nolint:sloglint // callers pass constants
+func (v *visit) logger() *slog.Logger {
+	return v.t.Sys.Logger.With("topic", v.topic, "partition", v.leader.Partition)
 }
 
 // refresh takes the newest image. It fails unless this broker still leads, and its replica knows of the tier.
@@ -112,9 +116,13 @@ func (v *visit) commit(p tier.Proposal) error {
 func (v *visit) manifest() (m *tier.Manifest, err error) {
 	if v.loaded == nil || v.loadedName != v.head.Manifest {
 		v.loadedName = v.head.Manifest
-		if v.loaded, err = v.folder.Manifest(v.ctx, v.loadedName); errors.Is(err, objects.ErrNotFound) {
+		v.loaded, err = v.folder.Manifest(v.ctx, v.loadedName)
+		if errors.Is(err, objects.ErrNotFound) {
 			v.surveyed = 0
 			err = fmt.Errorf("%w; all brokers need the same %s, and a directory must be shared", err, metadata.KeyTierURL)
+		}
+		if errors.Is(err, objects.ErrNotFound) || errors.Is(err, remote.ErrDamaged) {
+			err = fmt.Errorf("%w; if the object is lost for good, delete the records below offset %d", err, v.head.End)
 		}
 	}
 	return v.loaded, err
@@ -126,14 +134,14 @@ func (v *visit) check() (uploads bool, err error) {
 	if err := v.reconcile(); err != nil {
 		return false, err
 	}
-	if err = v.retain(); err == nil {
-		err = v.sweep()
+	if err = v.retain(); !errors.Is(err, errLater) && v.surveyed == v.head.ID {
+		err = errors.Join(err, v.sweep())
 	}
 	if errors.Is(err, errLater) || v.surveyed != v.head.ID {
 		return false, err
 	}
 	if v.noteCleaning(err) && v.ctx.Err() == nil {
-		v.warn("cannot delete from remote storage", "err", err)
+		v.logger().Warn("cannot delete from remote storage", "err", err)
 	}
 	v.waitsFor(wire.TierLog, v.t.Sys.Now())
 	due, err := v.t.due(v.view.Log, &v.head, &v.config, v.view.LastStable)
@@ -168,8 +176,8 @@ func (v *visit) reconcile() error {
 			return err
 		}
 		if !before.Empty() {
-			v.t.Sys.Logger.Error("records are neither on the leader's disk nor in remote storage; consumers skip them",
-				"topic", v.topic, "partition", v.leader.Partition, "from", before.End, "to", start)
+			v.logger().Error("records are neither on the leader's disk nor in remote storage; consumers skip them",
+				"from", before.End, "to", start)
 		}
 	}
 	if v.head.ID == 0 { // tiering was turned off and on again
@@ -207,8 +215,8 @@ func (v *visit) survey() error {
 		return err
 	}
 	if err = v.commit(p); err == nil && p.Fork {
-		v.warn("remote storage is newer than the metadata: a disk has gone back, or a copy of this cluster uses the same store; "+
-			"the present objects stay readable, but will never be deleted", "dir", v.folder.Prefix(before.ID))
+		v.logger().Warn("remote storage is newer than the metadata, as with an older disk or a copy of the cluster; this folder will not be deleted",
+			"dir", v.folder.Prefix(before.ID))
 	}
 	return err
 }

@@ -107,7 +107,7 @@ var brokerTierKeys = []ConfigKey{
 		Doc: "The secret of the access key for the bucket for tiered topics.",
 	},
 	{
-		Name: keyTierCache, Type: wire.TypeLong, Default: "268435456", validate: atLeast(1 << 20), Update: PerBroker,
+		Name: keyTierCache, Type: wire.TypeLong, Default: "268435456", validate: atLeast(16 << 20), Update: PerBroker,
 		Doc: "How much memory a broker uses for downloaded records of tiered topics, in bytes.",
 	},
 	{

@@ -14,7 +14,7 @@ func (ForgetTiers) commandKind() CommandKind { return CommandForgetTiers }
 func (f *codec) tierHead(h *tier.Head) {
 	f.structure(func(f *codec) {
 		number(f, &h.ID, &h.Manifest.Tier)
-		number(f, &h.Sequence, &h.Manifest.Sequence, &h.Bytes, &h.Objects)
+		number(f, &h.Sequence, &h.Manifest.Sequence, &h.Bytes, &h.Objects, &h.MaxTimestamp)
 		number(f, &h.LastEpoch, &h.Manifest.Epoch)
 		number(f, &h.Manifest.Random)
 		number(f, &h.Manifest.Kind)

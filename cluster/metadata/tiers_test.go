@@ -11,7 +11,7 @@ import (
 
 var someTierHead = tier.Head{
 	ID: 1 << 63, Sequence: 2, Manifest: tier.Name{Tier: 3, Sequence: 4, Epoch: 5, Random: 6, Kind: tier.KindManifest},
-	Start: 7, End: 8, LastEpoch: 9, Bytes: 10, Objects: 11, Doubted: true,
+	Start: 7, End: 8, LastEpoch: 9, Bytes: 10, Objects: 11, MaxTimestamp: 12, Doubted: true,
 }
 
 func TestOnlyPresentLeaderMovesHeadAndSnapshotKeepsIt(t *testing.T) {

@@ -203,6 +203,17 @@ func (p *Producers) Snapshot() []wire.ProducerBatch {
 	return all
 }
 
+// Before is like Snapshot, but has only the remembered batches and the open transactions that began below an offset.
+func (p *Producers) Before(offset wire.Offset) []wire.ProducerBatch {
+	older := slices.DeleteFunc(p.Snapshot(), func(b wire.ProducerBatch) bool { return b.LastSequence < 0 || b.LastOffset >= offset })
+	for i := range older {
+		if older[i].CurrentTxnStart >= offset {
+			older[i].CurrentTxnStart = wire.NoOffset
+		}
+	}
+	return older
+}
+
 // Newest is like Snapshot, but keeps only about the given number of entries: those of the latest batches, and those
 // of producers with an open transaction.
 func (p *Producers) Newest(entries int) []wire.ProducerBatch {

@@ -62,6 +62,7 @@ func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found
 	if p.Next.Manifest = best.Manifest; best.End > h.End {
 		p.Next.End, p.Next.LastEpoch = best.End, best.LastEpoch
 	}
+	p.Next.MaxTimestamp = max(h.MaxTimestamp, best.MaxTimestamp)
 	p.Next.moveStart(min(best.Start, p.Next.End)) // Retain corrects the size
 	return p, h.Doubted || outdated || best.Manifest != h.Manifest, nil
 }
@@ -95,6 +96,7 @@ func (h *Head) newest(manifests []Name, exists map[Name]bool, found *Found) (bes
 			return Head{}, err
 		}
 		best = Head{Manifest: name, Start: max(start, first.From), End: end, LastEpoch: m.EpochAt(end - 1)}
+		best.MaxTimestamp = sum(m.Entries).MaxTimestamp
 	}
 	return best, nil
 }

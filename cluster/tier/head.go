@@ -15,6 +15,8 @@ type Head struct {
 	LastEpoch  wire.LeaderEpoch // leader epoch of the record before End; NoEpoch if unknown
 	Bytes      int64            // size of the batches
 	Objects    int64            // number of data objects
+	// MaxTimestamp is at least the largest timestamp of the records. A search for a later time does not need the store.
+	MaxTimestamp int64
 	// Doubted means that a recovery of the cluster may have lost later heads. No replica leads until Adopt has run.
 	Doubted bool
 }
@@ -78,7 +80,7 @@ func (h *Head) Trim(before wire.Offset, epoch wire.LeaderEpoch) Head {
 
 func (h *Head) moveStart(to wire.Offset) {
 	if h.Start = max(h.Start, to); h.Start == h.End || h.Empty() {
-		h.Start, h.Manifest, h.Bytes, h.Objects = h.End, Name{}, 0, 0
+		h.Start, h.Manifest, h.Bytes, h.Objects, h.MaxTimestamp = h.End, Name{}, 0, 0, 0
 	}
 }
 

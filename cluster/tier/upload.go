@@ -81,6 +81,7 @@ func (m *Manifest) Extend(h *Head, u Upload, pages Pages, pageChunks int) (Exten
 	head.Manifest = u.Name.As(KindManifest)
 	if added := sum(u.Chunks); len(u.Chunks) > 0 {
 		head.End, head.LastEpoch = added.To, u.Epochs[len(u.Epochs)-1].Epoch
+		head.MaxTimestamp = max(head.MaxTimestamp, added.MaxTimestamp)
 		head.Bytes += added.Bytes
 		head.Objects += added.Objects
 	}

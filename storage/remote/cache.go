@@ -75,8 +75,8 @@ type item struct {
 	used      time.Time
 	notBefore time.Time
 	lent      int
-	early     bool // the chunk was read ahead
-	followed  bool // the next chunks were read ahead
+	foreseen  time.Time // when the chunk began to be read ahead, or zero
+	followed  bool      // the next chunks were read ahead
 }
 
 // NewCache returns an empty cache. It has neither goroutines nor timers while it is empty.
@@ -143,7 +143,7 @@ func (c *Cache) readAhead(f Folder, e tier.Entry) bool {
 	if !c.evictUntil(func() bool { return c.bytes-c.spentBytes+roomFor(e) <= limits.Bytes/2 }, &c.fresh) {
 		return false
 	}
-	c.add(f, e).early = true
+	c.add(f, e).foreseen = c.Now()
 	c.dispatch()
 	return true
 }
@@ -281,14 +281,14 @@ func (c *Cache) tidy() {
 }
 
 // noteRead records that a reader has got batches of a lent chunk. It returns how many chunks to read ahead: a few at
-// first, and many once the reader has proved to go on.
+// first, and many once the reader has proved to go on quickly.
 func (it *item) noteRead(toEnd bool) (ahead int) {
 	const few, many = 2, 16
 	it.cache.mu.Lock()
 	defer it.cache.mu.Unlock()
 	switch {
 	case it.followed:
-	case it.early:
+	case it.used.Sub(it.foreseen) < inUseFor:
 		ahead = many
 	default:
 		ahead = few

@@ -89,7 +89,9 @@ var NotFound = Found{record.TimestampOffset{Offset: wire.NoOffset, Timestamp: re
 
 // FirstAtOrAfter returns the first record below upTo with at least the given timestamp.
 func (r Reader) FirstAtOrAfter(timestamp int64, upTo wire.Offset) (found Found, err error) {
-	found = NotFound
+	if found = NotFound; timestamp > r.Head.MaxTimestamp {
+		return found, nil
+	}
 	wanted := func(largest int64) bool { return found == NotFound && largest >= timestamp }
 	err = r.search(r.Head.Start, upTo, wanted, func(h *record.Header, batch []byte) error {
 		first, ok, err := record.FirstAtOrAfter(batch, r.Head.Start, timestamp, record.DefaultMaxDecompressed)
@@ -103,6 +105,9 @@ func (r Reader) FirstAtOrAfter(timestamp int64, upTo wire.Offset) (found Found, 
 
 // Largest returns the first record with the largest timestamp, unless that timestamp is below the given one.
 func (r Reader) Largest(atLeast int64) (found Found, err error) {
+	if atLeast > r.Head.MaxTimestamp {
+		return NotFound, nil
+	}
 	m, err := r.Manifest()
 	if err != nil {
 		return NotFound, err
