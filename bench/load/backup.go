@@ -57,15 +57,11 @@ type backedUp struct {
 	admin *troupe.Client
 }
 
-// startBackedUp starts an empty broker with a backup.url. Further settings have the form KEY=VALUE.
-func startBackedUp(ctx context.Context, b *bench, url string, settings ...string) (*backedUp, error) {
+// startBackedUp starts an empty broker with flags that set its backup.url.
+func startBackedUp(ctx context.Context, b *bench, flags ...string) (*backedUp, error) {
 	binary, err := b.troupe(ctx)
 	if err != nil {
 		return nil, err
-	}
-	flags := []string{"--set", "backup.url=" + url}
-	for _, setting := range settings {
-		flags = append(flags, "--set", setting)
 	}
 	s, err := startTroupe(ctx, binary, b.work, 1, true, flags...)
 	if err != nil {
@@ -86,7 +82,7 @@ func withFilledBroker(ctx context.Context, b *bench, gb float64, work func(s *ba
 		return err
 	}
 	defer os.RemoveAll(store) //nolint:errcheck // a temporary directory
-	s, err := startBackedUp(ctx, b, store)
+	s, err := startBackedUp(ctx, b, "--set", "backup.url="+store)
 	if err != nil {
 		return err
 	}
@@ -167,7 +163,7 @@ func (z *backupSizes) measureMemory(ctx context.Context, b *bench) (found []figu
 				return err
 			}
 			source.system.close() // frees its disk space
-			target, err := startBackedUp(ctx, b, store)
+			target, err := startBackedUp(ctx, b, "--set", "backup.url="+store)
 			if err != nil {
 				return err
 			}
@@ -181,11 +177,16 @@ func (z *backupSizes) measureMemory(ctx context.Context, b *bench) (found []figu
 	return found, nil
 }
 
+func residentMiB(pid int) (float64, error) {
+	bytes, err := measure.ResidentBytes(pid)
+	return float64(bytes) / (1 << 20), err
+}
+
 // peakMemory returns the memory of a process before some work, and the largest one during it, in MiB.
 func peakMemory(pid int, work func() error) (before, peak float64, err error) {
 	look := func() error {
-		bytes, err := measure.ResidentBytes(pid)
-		peak = max(peak, float64(bytes)/(1<<20))
+		now, err := residentMiB(pid)
+		peak = max(peak, now)
 		return err
 	}
 	if err := look(); err != nil {

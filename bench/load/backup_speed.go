@@ -40,7 +40,7 @@ func (z *backupSizes) measureSpeed(ctx context.Context, b *bench) ([]figure, err
 			if err != nil {
 				return err
 			}
-			target, err := startBackedUp(ctx, b, store)
+			target, err := startBackedUp(ctx, b, "--set", "backup.url="+store)
 			if err != nil {
 				return err
 			}

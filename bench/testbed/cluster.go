@@ -194,7 +194,7 @@ func (m *Member) Start(ctx context.Context) error {
 		return fmt.Errorf("broker %d is already running", m.ID())
 	}
 	args := []string{"broker", "--data", m.data, "--listen", m.Kafka(), "--cluster", m.gossip, "--admin", m.admin}
-	if m.joins && len(m.cluster.Members) > 1 {
+	if m.joins && slices.ContainsFunc(m.cluster.Members, func(other *Member) bool { return other != m }) {
 		args = append(args, "--join", strings.Join(m.others(), ","))
 	}
 	if m.rack != "" {

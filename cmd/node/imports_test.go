@@ -127,15 +127,15 @@ var mayImport = map[string][]string{
 	"bench/measure":             {},
 	"bench/history":             {},
 	"bench/testbed":             {},
-	"bench/seaweed":             {},
-	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed"},
+	"bench/seaweed":             {"wire", "storage/objects", "bench/testbed"},
+	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed", "bench/testbed/bucket"},
 	"bench/floor":               {"wire/record"}, // only for the CRC, so that the limit includes the fastest code for it
 	"bench/kafkanodes":          {"bench/testbed"},
 	"bench/chaos/inject":        {"wire", "wire/peer", "storage"},
 	"bench/chaos/page":          {"wire", "bench/chaos", "bench/history", "bench/measure"},
 	"bench/chaos/page/pagetest": {"bench/chaos", "bench/history"},
 	"bench/load": {
-		"wire", "wire/record", "wire/sasl", "wire/client", "storage/objects", "bench/measure", "bench/testbed", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/history", "bench/chaos",
+		"wire", "wire/record", "wire/sasl", "wire/client", "storage/objects", "storage/remote", "cluster/tier", "bench/measure", "bench/testbed", "bench/testbed/bucket", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/history", "bench/chaos",
 	},
 	"bench/clients":                     {"bench/testbed", "bench/testbed/kafkaconnect", "wire/certs"},
 	"bench/clients/console":             {"bench/testbed"},
@@ -145,6 +145,7 @@ var mayImport = map[string][]string{
 
 	"bench/testbed/kafkaconnect": {"bench/testbed"},
 	"bench/testbed/kafkastreams": {"bench/testbed"},
+	"bench/testbed/bucket":       {"wire", "storage/objects"},
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
 	"bench/testbed/inprocess":    {"cmd/embedded"},
