@@ -169,6 +169,7 @@ func (b *backups) restoreInto(ctx context.Context, id, name string, brokers int)
 	if cfg.Flags, err = backupFlags(b.cfg); err != nil {
 		return nil, err
 	}
+	cfg.Flags = append(cfg.Flags, b.tieringFlags()...)
 	if err := os.Mkdir(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}

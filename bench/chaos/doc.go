@@ -8,6 +8,7 @@
 //	nemesis.go      injects the faults of a plan; disturb.go: the active faults of each broker
 //	balancing.go    brokers that join and are removed during the faults
 //	backups.go      backups during the faults, and their restore; backups_check.go: the checks of a restored cluster
+//	tiering.go      tiered topics, and readers of their old records; tiering_check.go: the checks of their store
 //	control.go      requests to the admin port of a broker; segments.go: the files that faults damage
 //	target.go       the cluster that is hit: processes of this run, or another cluster (external.go, running.go)
 //	stage.go        a cluster under load, from its start until everything is read back

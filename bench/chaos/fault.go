@@ -104,6 +104,10 @@ func Kinds() []*Kind {
 		},
 		{Name: "clock", Help: "a broker restarts with a clock that is up to an hour wrong", hits: oneBroker, lacks: lacksProcesses, inject: changeClock},
 
+		{Name: "slow-store", Help: "each request to the store of tiered topics takes up to 2 s longer", lacks: lacksStore, inject: slowStore},
+		{Name: "bad-store", Help: "requests to this store fail; some of them still take effect", lacks: lacksStore, inject: failStore},
+		{Name: "hung-store", Help: "this store does not answer, and carries the requests out late", lacks: lacksStore, inject: hangStore},
+
 		{Name: "topic", Help: "a topic is deleted and created again", inject: recreateTopic},
 		{Name: "move", Help: "a replica is removed and added again", placed: true, lacks: lacksCopies, inject: moveReplicas},
 		{Name: "broker", Help: "a broker joins the cluster, gets a replica, and is removed", placed: true, lacks: lacksProcesses, inject: addBroker},

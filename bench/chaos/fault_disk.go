@@ -210,6 +210,14 @@ func (s *strike) readReplica(ctx context.Context, broker int32, place history.Pl
 		if err != nil {
 			return false, err
 		}
+		if s.store != nil { // the disk has only the newest records, and the replica follows the leader's local start
+			starts, listErr := kadm.NewClient(c).ListLocalLogStartOffsets(ctx, place.Topic)
+			own, err := localStart(s.cluster.Member(broker).Data(), place)
+			if err = errors.Join(err, listErr); err != nil {
+				return false, err
+			}
+			next = max(next, own, starts[place.Topic][place.Partition].Offset)
+		}
 		ask := kmsg.NewPtrFetchRequest()
 		ask.MaxBytes, ask.MaxWaitMillis, ask.Rack = 1<<20, 100, "any" // only consumers with a rack may read from followers
 		topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()

@@ -22,6 +22,7 @@ type LoadConfig struct {
 	Rate       int  // records per second of each library, over all partitions
 	Size       int  // size of a value, in bytes
 	Tail       bool // whether libraries also read all records during the run
+	Tiered     bool // whether replicas may lack old records, because a store has them
 
 	Recorder *history.Recorder // writes the history file; nil without such a file
 	Content  history.Content   // what the topic holds, which determines the checks; "" stands for history.Log

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
+	"github.com/troupe-mq/troupe/bench/testbed/bucket"
 )
 
 // nemesis injects the faults of a plan. The faults of one round begin at almost the same time.
@@ -17,6 +18,7 @@ type nemesis struct {
 	target   Target
 	cluster  *testbed.Cluster
 	observer *Observer
+	store    *bucket.Server // store of tiered topics; nil without Config.Tiering
 	topic    string
 	token    string   // secret in the HTTP requests that stop or crash actors
 	groups   []string // consumer groups of the workloads

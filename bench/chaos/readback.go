@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -101,16 +103,27 @@ func endOffsets(ctx context.Context, cfg *LoadConfig) ([]int64, error) {
 func recordReplicas(cluster *testbed.Cluster, cfg *LoadConfig, replicas func(partition int32) []int32, begun time.Time) error {
 	for partition := range cfg.Partitions {
 		place := history.Place{Topic: cfg.Topic, Partition: partition}
-		for _, broker := range replicas(partition) {
+		brokers, starts := slices.Clone(replicas(partition)), make(map[int32]int64)
+		for _, broker := range brokers {
 			m := cluster.Member(broker)
 			if m == nil {
 				return fmt.Errorf("%s has a replica on broker %d, which is not in this run", place, broker)
 			}
-			batches, damage, err := readReplica(m, place)
+			if cfg.Tiered {
+				var err error
+				if starts[broker], err = localStart(m.Data(), place); err != nil {
+					return err
+				}
+			}
+		}
+		slices.SortStableFunc(brokers, func(a, b int32) int { return cmp.Compare(starts[a], starts[b]) })
+		for _, broker := range brokers {
+			batches, damage, err := readReplica(cluster.Member(broker), place)
 			if err != nil {
 				return err
 			}
-			cfg.Recorder.Replica(time.Since(begun), broker, place, batches, damage)
+			batches = slices.DeleteFunc(batches, func(b history.Batch) bool { return b.Last < starts[broker] })
+			cfg.Recorder.Replica(time.Since(begun), broker, place, starts[broker], batches, damage)
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed"
+	"github.com/troupe-mq/troupe/bench/testbed/bucket"
 )
 
 // Config describes a run.
@@ -40,6 +41,7 @@ type Config struct {
 	Every       time.Duration // if set, a fault begins at each multiple of this duration, and the kinds in Faults are used in turn
 	Balance     bool          // whether further brokers join and are removed during the faults, so that the controller moves replicas
 	Backup      bool          // whether the cluster makes backups during the faults, which are restored and checked at the end
+	Tiering     bool          // whether the topics keep their old records in a store, which faults can hit too
 	UpgradeFrom string        // program of an older version, with which the brokers start; "": they start with Binary
 	Running     Running       // a running cluster of Troupe; without addresses, the run starts its own brokers
 	External    External      // a running cluster of any Kafka-compatible brokers; without External.Command, the run starts its own brokers
@@ -86,6 +88,8 @@ func (c *Config) Validate() error {
 		return errors.New("--balance needs at least three brokers of this version, which the run starts itself")
 	case c.Backup && lacksBackups(c) != "":
 		return errors.New("--backup needs " + lacksBackups(c))
+	case c.Tiering && (lacksProcesses(c) != "" || c.UpgradeFrom != ""):
+		return errors.New("--tiering needs brokers of this version, which the run starts itself")
 	case c.Brokers < 1, c.Partitions < 1, c.Rate < 1, c.Size < 0, c.Orders < 0:
 		return fmt.Errorf("brokers %d, partitions %d and rate %d must be at least 1, and size %d and orders %d at least 0",
 			c.Brokers, c.Partitions, c.Rate, c.Size, c.Orders)
@@ -143,13 +147,21 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 		}
 		defer r.balancing.close()
 	}
+	var tiers *tiering
+	if cfg.Tiering {
+		if tiers, err = r.startTiering(ctx); err != nil {
+			return nil, err
+		}
+		defer tiers.close()
+		r.afterStop = append(r.afterStop, tiers.checkStore) // before restored clusters add their objects
+	}
 	var backups *backups
 	if cfg.Backup {
 		if backups, err = r.startBackups(ctx); err != nil {
 			return nil, err
 		}
 		defer backups.close()
-		r.afterStop = backups.restore
+		r.afterStop = append(r.afterStop, backups.restore)
 	}
 	if err := r.storm(ctx); err != nil {
 		return nil, err
@@ -163,6 +175,9 @@ func Run(ctx context.Context, cfg Config) (*Result, error) {
 	}
 	if cfg.Balance {
 		r.balancing.finish(ctx)
+	}
+	if cfg.Tiering {
+		tiers.finish(ctx)
 	}
 	if err := r.Finish(ctx, r.event); err != nil {
 		return nil, err
@@ -187,14 +202,25 @@ func startRun(ctx context.Context, cfg Config) (*run, error) {
 		r.plan.Next()
 	}
 	stage, err := r.stage(ctx)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		r.Stage, err = Open(ctx, stage)
 	}
-	if r.Stage, err = Open(ctx, stage); err != nil {
+	if err != nil {
+		r.Close()
 		return nil, err
 	}
 	r.connectNemesis()
 	return r, nil
+}
+
+// Close ends the brokers, the clients and the store, as far as they have started.
+func (r *run) Close() {
+	if r.Stage != nil {
+		r.Stage.Close()
+	}
+	if r.nemesis.store != nil {
+		r.nemesis.store.Close()
+	}
 }
 
 // kinds returns the configured kinds of faults, in their configured order.
@@ -206,12 +232,13 @@ func (r *run) kinds() (kinds []*Kind) {
 	return kinds
 }
 
-// stage returns the configuration of the cluster and its load.
+// stage returns the configuration of the cluster and its load. It also starts the store of tiered topics.
 func (r *run) stage(ctx context.Context) (StageConfig, error) {
 	cfg := r.cfg
 	stage := StageConfig{
 		Load: LoadConfig{
 			Topic: topic, Partitions: cfg.Partitions, Libraries: cfg.Libraries, Rate: cfg.Rate, Size: cfg.Size, Tail: true,
+			Tiered: cfg.Tiering,
 		},
 		Durability: cfg.Durability, Workloads: cfg.Workloads, Orders: cfg.Orders, Seed: cfg.Seed, Duration: cfg.Duration, History: cfg.History,
 		Command: cfg.Command, Program: cfg.Program,
@@ -238,7 +265,12 @@ func (r *run) stage(ctx context.Context) (StageConfig, error) {
 	if r.nemesis.token, err = writeToken(file); err != nil {
 		return stage, err
 	}
-	stage.Cluster.Flags = []string{"--chaos-token-file", file}
+	if cfg.Tiering {
+		if r.nemesis.store, err = bucket.Start(filepath.Join(cfg.Dir, "store")); err != nil {
+			return stage, err
+		}
+	}
+	stage.Cluster.Flags = append(r.tieringFlags(), "--chaos-token-file", file)
 	stage.Cluster.First = cfg.UpgradeFrom
 	if cfg.Backup {
 		flags, err := backupFlags(cfg)

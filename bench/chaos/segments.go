@@ -68,7 +68,26 @@ func recoveryPoint(segment string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	content, err := os.ReadFile(filepath.Join(segment, "..", "..", "recovery-point-offset-checkpoint"))
+	return savedOffset(filepath.Join(segment, "..", "..", "recovery-point-offset-checkpoint"), place)
+}
+
+// localStart returns the first offset of a partition in a broker's data directory, or 0 without a replica.
+func localStart(data string, place history.Place) (int64, error) {
+	start, err := savedOffset(filepath.Join(data, "log-start-offset-checkpoint"), place)
+	if err != nil {
+		return 0, err
+	}
+	segments, err := fs.Glob(os.DirFS(data), fmt.Sprintf("%s-%d/*.log", place.Topic, place.Partition))
+	if len(segments) == 0 {
+		return start, err
+	}
+	base, err := strconv.ParseInt(strings.TrimSuffix(filepath.Base(segments[0]), ".log"), 10, 64)
+	return max(start, base), err
+}
+
+// savedOffset returns the offset of a partition in a checkpoint file, or 0 if there is none.
+func savedOffset(checkpoint string, place history.Place) (int64, error) {
+	content, err := os.ReadFile(checkpoint)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}

@@ -58,7 +58,7 @@ type Stage struct {
 	activities []activity // running workloads
 	leftOut    []string   // workloads that cannot run on this cluster, with the reasons
 	begun      time.Time
-	afterStop  func(context.Context) // further checks, which Finish runs once the brokers have stopped; may be nil
+	afterStop  []func(context.Context) // further checks, which Finish runs once the brokers have stopped
 }
 
 // Open starts the cluster, creates the topic, waits until all replicas are in sync, and starts the load and the workloads.
@@ -227,8 +227,8 @@ func (s *Stage) Finish(ctx context.Context, progress func(format string, args ..
 	if err := recordReplicas(s.Cluster, &s.cfg.Load, s.Observer.Replicas, s.begun); err != nil {
 		return err
 	}
-	if s.afterStop != nil {
-		if s.afterStop(ctx); ctx.Err() != nil {
+	for _, check := range s.afterStop {
+		if check(ctx); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}

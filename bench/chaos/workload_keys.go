@@ -29,6 +29,7 @@ type keys struct {
 const (
 	workloadKeys       = "keys"
 	workloadCompaction = "compaction"
+	keysTopic          = "chaos-keys"
 	keyPartitions      = 3
 	keysOfClient       = 20
 	keyRate            = 40 // records per second of each client library
@@ -37,7 +38,7 @@ const (
 )
 
 func startKeys(ctx context.Context, s *scene) (activity, error) {
-	return newKeys(ctx, s, workloadKeys, "chaos-keys", history.Log, nil)
+	return newKeys(ctx, s, workloadKeys, keysTopic, history.Log, nil)
 }
 
 // compactionSettings let the cleaner begin soon. The cleaner leaves out the newest segment of a log. With this compaction lag, a new segment begins

@@ -118,7 +118,9 @@ func (r *Reader) event(at time.Duration, event string, fields func()) {
 // Replica adds batches of a partition's replica on a broker, in the order of their offsets. Further calls for the same replica add its later
 // batches. A call without batches says that the replica is empty. The parameter "damage" describes bytes that could not
 // be read, or is "".
-func (r *Recorder) Replica(at time.Duration, broker int32, place Place, batches []Batch, damage string) {
+//
+// The parameter "from" is the local start of a tiered replica, and otherwise 0. The replica with the lowest one must come first.
+func (r *Recorder) Replica(at time.Duration, broker int32, place Place, from int64, batches []Batch, damage string) {
 	if r == nil {
 		return
 	}
@@ -131,6 +133,9 @@ func (r *Recorder) Replica(at time.Duration, broker int32, place Place, batches 
 		r.number("broker", int64(broker))
 		r.text("topic", place.Topic)
 		r.number("partition", int64(place.Partition))
+		if from > 0 {
+			r.number("from", from)
+		}
 		r.line = append(r.line, `,"batches":"`...)
 		for i, b := range some {
 			if i > 0 {

@@ -42,7 +42,7 @@ func record10(r *Recorder) {
 		}
 		reader.End(22*ms, end)
 	}
-	r.Replica(23*ms, 1, at, []Batch{{Base: 0, Last: 9, Epoch: 4, Sum: 1 << 63}}, "")
+	r.Replica(23*ms, 1, at, 0, []Batch{{Base: 0, Last: 9, Epoch: 4, Sum: 1 << 63}}, "")
 	r.Work(24*ms, "append", 10, "records")
 	r.Finish(30 * ms)
 }

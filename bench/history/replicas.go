@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"sort"
 	"strconv"
 	"strings"
 )
@@ -62,7 +63,7 @@ type replicas struct {
 
 type replica struct {
 	broker  int32
-	batches int
+	batches int       // index of the next batch in replicas.first
 	end     int64     // offset after the last batch
 	differs *[2]Batch // first difference: the batch of the first replica, and that of this replica; nil if there is none
 	damage  string
@@ -75,7 +76,8 @@ func (c *checker) replica(e *event) error {
 	}
 	all := &p.replicas
 	if len(all.all) == 0 || all.all[len(all.all)-1].broker != e.Broker {
-		all.all = append(all.all, &replica{broker: e.Broker})
+		uploaded := sort.Search(len(all.first), func(i int) bool { return all.first[i].Last >= e.From })
+		all.all = append(all.all, &replica{broker: e.Broker, batches: uploaded, end: max(e.From, 0)})
 	}
 	r := all.all[len(all.all)-1]
 	if e.Text != "" {

@@ -46,6 +46,9 @@ controller must give each of them replicas, and drain it. The faults wait a mome
 With --backup, the cluster makes backups during the faults. At the end, chaos restores two of them into new clusters.
 There, each transfer must be whole, no transaction may be open, and no group may be ahead of its records.
 
+With --tiering, the topics keep only their newest records on the disks. The others are in a mock of S3, which fails,
+hangs and is slow. Producers must go on without it, and it must be empty after the deletion of the topics.
+
 With --cluster, chaos tests a running cluster of Troupe whose brokers have the flag --chaos-token-file. With this token,
 chaos can end actors, and disturb links and disks. Use a cluster that nobody needs.
 
@@ -73,6 +76,7 @@ func newChaos(std streams) *cobra.Command {
   troupe chaos --faults kill --aim leader,commit
   troupe chaos --balance --duration 5m
   troupe chaos --backup
+  troupe chaos --tiering
   troupe chaos --cluster host1:9644,host2:9644,host3:9644 --chaos-token-file token
   troupe chaos --external "./inject.sh" --bootstrap host1:9092,host2:9092 --nodes 3`,
 		GroupID:     groupInspect,
@@ -92,6 +96,7 @@ func newChaos(std streams) *cobra.Command {
 	set.IntVar(&f.cfg.Brokers, "brokers", f.cfg.Brokers, "number of brokers")
 	set.BoolVar(&f.cfg.Balance, "balance", false, "add and remove brokers during the faults, while the cluster balances itself")
 	set.BoolVar(&f.cfg.Backup, "backup", false, "make backups during the faults, restore some of them, and check the accounts")
+	set.BoolVar(&f.cfg.Tiering, "tiering", false, "use tiered topics, and inject faults into their store too")
 	set.StringVar(&f.progress, "resume", "", "`file` with the progress of a run; after an interruption, the same command continues it")
 	set.BoolVar(&f.keep, "keep", false, "keep the directories, also if the verdict is valid")
 	set.BoolVar(&f.asJSON, "json", false, "write JSON instead of a table; the timeline goes to stderr")
