@@ -36,11 +36,11 @@ func TestGroupSurvivesKillOfCoordinatingBroker(t *testing.T) {
 	})
 }
 
-// startThree starts a cluster of three brokers for one test.
-func startThree(t *testing.T) *testbed.Cluster {
+// startThree starts a cluster of three brokers for one test, with further flags.
+func startThree(t *testing.T, flags ...string) *testbed.Cluster {
 	t.Helper()
 	ctx := context.Background() // the cluster is closed at the end of the test
-	cluster, err := testbed.StartCluster(ctx, testbed.ClusterConfig{Binary: binary, Dir: t.TempDir(), Brokers: 3, Flags: groupSettings})
+	cluster, err := testbed.StartCluster(ctx, testbed.ClusterConfig{Binary: binary, Dir: t.TempDir(), Brokers: 3, Flags: append(flags, groupSettings...)})
 	if err != nil {
 		t.Fatal(err)
 	}

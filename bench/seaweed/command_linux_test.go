@@ -86,7 +86,7 @@ func lines(from, to int) string {
 }
 
 func TestCommandsCreateVerifyAndRestoreBackups(t *testing.T) {
-	_, access := startServer(t)
+	_, access := StartServer(t)
 	binary, err := testbed.Build(t.Context(), t.TempDir(), "cmd/troupe")
 	must(t, err)
 	alone := shell{T: t, binary: binary, endpoint: access.Endpoint}

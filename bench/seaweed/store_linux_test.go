@@ -17,7 +17,7 @@ import (
 )
 
 func TestStore(t *testing.T) {
-	server, access := startServer(t)
+	server, access := StartServer(t)
 	open := func(t *testing.T, url string, access objects.Access) objects.Store {
 		store, err := objects.Open(url, access)
 		must(t, err)

@@ -29,10 +29,10 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// startServer starts a server with the empty bucket "backups".
-func startServer(t *testing.T) (*testbed.Program, objects.Access) {
+// StartServer starts a server with the empty bucket "backups". It skips the test without the flag -weed.
+func StartServer(t *testing.T) (*testbed.Program, objects.Access) {
 	if *weed == "" {
-		t.Skip(`needs SeaweedFS: use ".ci/run backup"`)
+		t.Skip(`needs SeaweedFS: use ".ci/run backup" or ".ci/run tiering"`)
 	}
 	dir := t.TempDir()
 	args := []string{
