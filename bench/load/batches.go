@@ -229,6 +229,8 @@ func newFetcher(ctx context.Context, address, topic string) (*fetcher, error) {
 
 func (f *fetcher) close() { _ = f.conn.Close() } // the records are no longer needed
 
+var errNoRecords = errors.New("there are no more records")
+
 // fetch reads up to 1 MiB of records, and returns the number of bytes. It returns an error if there are no more records.
 func (f *fetcher) fetch() (bytes int, err error) {
 	if _, err := f.conn.Write(fetchRequest(f.topic, f.next)); err != nil {
@@ -242,7 +244,7 @@ func (f *fetcher) fetch() (bytes int, err error) {
 		return 0, err
 	}
 	if len(records) == 0 {
-		return 0, errors.New("there are no more records")
+		return 0, errNoRecords
 	}
 	bytes = len(records)
 	for len(records) > 0 {

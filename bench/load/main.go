@@ -18,6 +18,7 @@
 //	failover      measures how long partitions acknowledge no record while brokers fail   failover.go
 //	balance       measures how a cluster gives a new broker its share                     balance.go
 //	backup        measures speed, memory and requests of backups and restores             backup.go
+//	tiering       measures reads, latency, new replicas and memory with tiered storage    tiering.go
 //	kill          checks that a killed broker loses no acknowledged record                kill.go
 //	join          checks that brokers that start together form one cluster                join.go
 //	mutants       checks that the command troupe chaos finds deliberate bugs in Troupe    mutants.go
@@ -50,7 +51,7 @@ func main() {
 	for _, s := range []scenario{
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
-		failoverScenario(), balanceScenario(), backupScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

@@ -55,18 +55,20 @@ func (r regressed) failure() error {
 }
 
 var (
-	producedCPU = quantity{"broker CPU per record produced, ns", false}
-	consumedCPU = quantity{"broker CPU per record consumed, ns", false}
+	producedCPU  = quantity{"broker CPU per record produced, ns", false}
+	consumedCPU  = quantity{"broker CPU per record consumed, ns", false}
+	loadedMemory = quantity{"broker memory under load, MiB", false}
 )
 
 // roundsPerStart is the number of rounds after which new brokers start. By chance, one of two processes may need 40 % more CPU time in
 // most of its rounds. With several starts, such a process hardly changes the median.
 const roundsPerStart = 10
 
-// compareVersions returns the ratios of the CPU times of two binaries.
-func compareVersions(ctx context.Context, work, before, now string, warmUp, rounds int) (ratios, error) {
+// compareVersions returns the ratios of the CPU times of two binaries, and those of further quantities.
+func compareVersions(ctx context.Context, work, before, now string, warmUp, rounds int, further ...quantity) (ratios, error) {
 	c := comparison{
-		name: "batches of 16 KB", base: side{name: "before"}, tests: []side{{name: "now"}}, quantities: []quantity{producedCPU, consumedCPU},
+		name: "batches of 16 KB", base: side{name: "before"}, tests: []side{{name: "now"}},
+		quantities: append([]quantity{producedCPU, consumedCPU}, further...),
 	}
 	var all []round
 	for len(all) < rounds {
@@ -167,9 +169,10 @@ func (v *version) sample(ctx context.Context) (sample, error) {
 		}
 		return nil
 	})
+	memory, memoryErr := residentMiB(v.pids()[0])
 	return sample{values: map[quantity]float64{
-		producedCPU: produced / float64(records), consumedCPU: consumed / float64(records*passes),
-	}}, err
+		producedCPU: produced / float64(records), consumedCPU: consumed / float64(records*passes), loadedMemory: memory,
+	}}, errors.Join(err, memoryErr)
 }
 
 // cpu returns the CPU time of the broker while work runs, in ns.
