@@ -232,3 +232,29 @@ func TestReadersOfLostRecordsGoBackAfterUncleanElectionThatIsOnlyInTier(t *testi
 		}
 	})
 }
+
+func TestEmptyMountPointGetsNoRecords(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.enable()
+		b.write(1)
+		b.offload()
+		hidden := map[string][]byte{}
+		for _, key := range b.keys("") {
+			hidden[key] = b.bucket.Remove(key)
+		}
+		if f, _ := b.fetch(readCommitted(b.orders, 0)); f.Err == nil || !strings.Contains(b.lead().tiers.Warning(), "download") {
+			t.Errorf("fetch = %v with the warning %q, want an error and a warning", f.Err, b.lead().tiers.Warning())
+		}
+		b.orders, b.name = b.any().topic("jobs", 1), "jobs"
+		b.enable()
+		b.write(1)
+		b.awaitStall(wire.TierStore)
+		if probes := b.any().ProbeStore(t.Context()); len(b.keys("")) > 0 || !strings.Contains(probes[0].Problem, "mount") {
+			t.Errorf("wrong store has %v and the probes %+v, want no object, and advice", b.keys(""), probes)
+		}
+		for key, content := range hidden {
+			_ = b.bucket.Put(t.Context(), key, content) // the store has no fault
+		}
+		b.offload()
+	})
+}

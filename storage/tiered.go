@@ -99,7 +99,6 @@ func (l *Log) ExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, n
 func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) error {
 	generation := l.Generation()
 	first, _, _, _ := l.segmentAt(0)
-	l.AwaitSnapshot()
 	from, producers, err := l.newestSnapshot(offset)
 	if err != nil {
 		return err

@@ -113,9 +113,10 @@ func (ps *Partitions) trim(ctx context.Context, order *metadata.TrimTier) (wire.
 
 // resetPrepared is a Reset for a follower, with the producers at its offset.
 type resetPrepared struct {
-	stream *stream
-	reset  wire.Truncate
-	err    error
+	stream   *stream
+	reset    wire.Truncate
+	err      error
+	outdated bool // retention has removed batches that the producers needed
 }
 
 // maxResetProducers limits the entries in a Reset, which has to fit into a link.
@@ -129,13 +130,14 @@ func (r *replicaActor) prepareReset(s *stream, reset *wire.Truncate) {
 	}
 	s.resetting = true
 	prepared := &resetPrepared{stream: s, reset: *reset}
-	log, self, sys, remembered := r.log, r.self, r.sys, r.producers.Before(r.log.StartOffset())
+	log, self, sys, start := r.log, r.self, r.sys, r.log.StartOffset()
+	remembered := r.producers.Before(start) // stands in for a snapshot that is lost, or not written yet
 	sys.Background(func() {
 		producers := replica.NewProducers()
 		load, replay := restoring(producers, sys.Now().UnixMilli())
 		prepared.err = log.ProducersAt(prepared.reset.To, func(snapshot []wire.ProducerBatch) {
 			if snapshot == nil {
-				snapshot = remembered
+				snapshot, prepared.outdated = remembered, log.StartOffset() != start
 			}
 			load(snapshot)
 		}, replay)
@@ -148,7 +150,7 @@ func (r *replicaActor) onResetPrepared(msg *resetPrepared) {
 	s := msg.stream
 	s.resetting = false
 	switch {
-	case r.streams.of(s.broker) != s:
+	case r.streams.of(s.broker) != s, msg.outdated:
 	case msg.err == nil:
 		r.post(s, &msg.reset)
 	case wire.Code(msg.err) == wire.CorruptMessage: // the follower is needed more than ever, and the tier has these records

@@ -16,13 +16,17 @@ func (t *Tiers) Warning() string {
 	led := slices.Collect(maps.Values(t.led))
 	t.mu.Unlock()
 	stalls := make(map[*partition]wire.TierStall)
+	unreadable := ""
 	for _, p := range led {
 		if s, ok := t.Status(p.leader.TopicPartition); ok && s.Stalled() {
 			stalls[p] = s.Stall
+		} else if s.FetchProblem != "" {
+			unreadable = max(unreadable, fmt.Sprintf("%sa download of old records has failed; see troupe explain partition %s %d",
+				wire.TierWarningPrefix, p.topic, p.leader.Partition))
 		}
 	}
 	if len(stalls) == 0 {
-		return ""
+		return unreadable
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(stalls)), func(a, b *partition) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.leader.Partition, b.leader.Partition))

@@ -78,6 +78,9 @@ func (t *Tiers) deleteDropped(d *dropped, image *metadata.Local, interval time.D
 		d.known[gone] = times
 	}
 	for some := range slices.Chunk(empty, maxForgotten) {
+		if err := t.recognize(t.ctx); err != nil {
+			return err
+		}
 		if err := t.Controller.AskForError(t.ctx, metadata.ForgetTiers{Tiers: some}); err != nil {
 			return err
 		}

@@ -47,7 +47,9 @@ func (t *Tiers) Probe(ctx context.Context, q *wire.ProbeStore) *wire.StoreProbe 
 	case wire.ProbeGet:
 		err = p.get(ctx)
 	case wire.ProbeList:
-		result.Sees, err = p.list(ctx)
+		if result.Sees, err = p.list(ctx); err == nil {
+			err = t.recognize(ctx)
+		}
 	case wire.ProbeDelete:
 		err = p.store.Delete(ctx, p.key)
 	}

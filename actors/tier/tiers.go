@@ -12,7 +12,9 @@
 //	scheduler.go  the actor: which partition gets a job, and when
 //	visit.go      the steps of a leader; upload.go and sweep.go have the long ones
 //	dropped.go    deletes the tiers of deleted topics, on the controller's broker
-//	status.go     what operators see; collector.go sums it up, and probe.go tests the store
+//	witness.go    notices a wrong store
+//	transfers.go  limits the rates
+//	status.go     what operators see, with collector.go and probe.go; collector.go sums it up, and probe.go tests the store
 package tier
 
 import (

@@ -3,6 +3,7 @@ package tier
 import (
 	"errors"
 	"math/rand/v2"
+	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
@@ -31,6 +32,10 @@ func (v *visit) upload() (more bool, err error) {
 		return false, errLater
 	}
 	m, err := v.manifest()
+	// A bucket that has had the manifest is the right one, but a directory can be unmounted at any time.
+	if err == nil && (v.head.Empty() || strings.HasPrefix(v.t.url, "file:")) {
+		err = v.t.recognize(v.ctx)
+	}
 	if err != nil {
 		return false, err
 	}

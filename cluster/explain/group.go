@@ -134,16 +134,7 @@ func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 	because := func(format string, args ...any) { f.Chain = append(f.Chain, fmt.Sprintf(format, args...)) }
 	switch p.Cause {
 	case wire.LagUnavailable:
-		name := partitionName(p.Topic, p.Partition)
-		if g.Partition != nil {
-			if why := g.Partition(p.Topic, p.Partition); len(why.Findings) > 0 {
-				f.Chain = append([]string{"The group cannot read " + name + "."}, why.Findings[0].Chain...)
-				f.Advice, f.Command = why.Findings[0].Advice, why.Findings[0].Command
-				break
-			}
-		}
-		f.Chain = []string{fmt.Sprintf("The group cannot read %s: %s.", name, cmp.Or(wire.Sentence(p.Err), p.Err.Error()))}
-		f.Command = fmt.Sprintf("troupe explain partition %s %d", ShellWord(p.Topic), p.Partition)
+		g.explainUnavailable(&f, p)
 	case wire.LagNoMember:
 		because("No consumer of the group is running.")
 		if last := g.lastDeparture(); last != "" {
@@ -188,6 +179,20 @@ func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 		g.explainReading(&f, partitions, because)
 	}
 	return f
+}
+
+// explainUnavailable explains why the group cannot read a partition.
+func (g *Group) explainUnavailable(f *wire.Finding, p *wire.PartitionProgress) {
+	name := partitionName(p.Topic, p.Partition)
+	if g.Partition != nil {
+		if why := g.Partition(p.Topic, p.Partition); len(why.Findings) > 0 {
+			f.Chain = append([]string{"The group cannot read " + name + "."}, why.Findings[0].Chain...)
+			f.Advice, f.Command = why.Findings[0].Advice, why.Findings[0].Command
+			return
+		}
+	}
+	f.Chain = []string{fmt.Sprintf("The group cannot read %s: %s.", name, cmp.Or(wire.Sentence(p.Err), p.Err.Error()))}
+	f.Command = fmt.Sprintf("troupe explain partition %s %d", ShellWord(p.Topic), p.Partition)
 }
 
 // explainReading explains why partitions that have an owner are behind.

@@ -55,6 +55,17 @@ func (img *Image) TierDoubted(topic wire.TopicID, partition int32) bool {
 	return head.Doubted
 }
 
+// FilledTiers yields the heads of the tiers that have records.
+func (img *Image) FilledTiers() iter.Seq2[wire.TopicPartition, tier.Head] {
+	return func(yield func(wire.TopicPartition, tier.Head) bool) {
+		for r := range img.tiers.heads.all() {
+			if !r.Head.Empty() && !yield(img.topicPartition(r.PartitionRef), r.Head) {
+				return
+			}
+		}
+	}
+}
+
 // DroppedTiers yields the tiers whose objects may still exist.
 func (img *Image) DroppedTiers() iter.Seq[DroppedTier] { return img.tiers.dropped.all() }
 

@@ -144,10 +144,6 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		}
 	case "internal.segment.bytes":
 		c.SegmentBytes, c.internalSegment = int(number()), true
-	case "segment.ms":
-		c.SegmentAge = durationOrMax(number())
-	case "segment.jitter.ms":
-		c.SegmentJitter = durationOrMax(number())
 	case "index.interval.bytes":
 		c.IndexIntervalBytes = int(number())
 	case "min.insync.replicas":
@@ -184,9 +180,13 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	}
 }
 
-// setTimeLimit changes the field that belongs to a key, if the key is a time limit of compaction or of timestamps.
+// setTimeLimit changes the field that belongs to a key, if the key is a time limit of segments, compaction or timestamps.
 func (c *TopicConfig) setTimeLimit(key string, millis int64) {
 	switch key {
+	case "segment.ms":
+		c.SegmentAge = durationOrMax(millis)
+	case "segment.jitter.ms":
+		c.SegmentJitter = durationOrMax(millis)
 	case "message.timestamp.before.max.ms":
 		c.Limits.TimestampBefore = durationOrForever(millis)
 	case "message.timestamp.after.max.ms":

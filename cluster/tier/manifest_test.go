@@ -19,11 +19,8 @@ func TestSumReadsOnlyFirstAndLastPage(t *testing.T) {
 
 func TestSearchByTimeReadsOnePage(t *testing.T) {
 	p := newPartition(t, 4, 4, 4)
-	var got Entry
-	for got = range p.manifest().Chunks(0, 120, p.pages, func(e Entry) bool { return e.MaxTimestamp >= 55 }) {
-		break
-	}
-	if got.From != 50 || p.pageReads != 1 {
+	got, err := p.manifest().first(0, 120, p.pages, func(e Entry) bool { return e.MaxTimestamp >= 55 })
+	if err != nil || got.From != 50 || p.pageReads != 1 {
 		t.Errorf("first chunk = %+v after %d pages, want offset 50 after 1", got, p.pageReads)
 	}
 }

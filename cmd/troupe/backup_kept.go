@@ -115,7 +115,8 @@ or damaged object, and then exits with 1. Backups share objects, so later backup
 			}
 			if len(problems) > 0 {
 				err = errors.Join(err, fmt.Errorf("backup %s has %s, and cannot be restored completely; "+
-					"\"troupe backup create --full\" makes a backup that needs none of its objects", b.ID, plural(int64(len(problems)), "problem")))
+					"\"troupe backup create --full\" makes a backup that needs none of its objects, except those of tiered topics",
+					b.ID, plural(int64(len(problems)), "problem")))
 			}
 			return errors.Join(place.explain(unfinished), err)
 		})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"container/list"
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -246,7 +247,9 @@ func (c *Cache) download(it *item) {
 	var m *tier.Manifest
 	err := c.Transfer(f.TopicPartition, e.Bytes, func() (err error) {
 		if e.Object.Kind == tier.KindData {
-			got, err = f.chunk(c.Context, e)
+			if got, err = f.chunk(c.Context, e); err != nil {
+				err = fmt.Errorf("offsets %d to %d: %w", e.From, e.To-1, err)
+			}
 		} else {
 			m, err = f.Manifest(c.Context, e.Object)
 		}

@@ -67,10 +67,10 @@ func (f Folder) verified(ctx context.Context, e tier.Entry, position uint32, len
 	}
 	defer func() { _ = content.Close() }()
 	b := wire.NewBuffer(chunks.HeadBytes + int(length))
-	_, err = io.ReadFull(content, b.Bytes)
-	if err == io.EOF || err == io.ErrUnexpectedEOF { //nolint:errorlint // a wrapped one is a broken connection
+	switch _, err = io.ReadFull(content, b.Bytes); err { //nolint:errorlint // a wrapped io.EOF is a broken connection
+	case io.EOF, io.ErrUnexpectedEOF:
 		err = f.damaged(e.Object, "it ends within the chunk at position %d", position)
-	} else if err == nil {
+	case nil:
 		if _, err = chunks.Verify(b.Bytes, f.TopicPartition, e.From); err != nil {
 			err = f.damaged(e.Object, "the chunk at position %d has %v", position, err)
 		}
