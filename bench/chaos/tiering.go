@@ -31,7 +31,7 @@ type tiering struct {
 // batch that is larger than a segment.
 var tieringSettings = []kadm.AlterConfig{
 	{Name: "remote.storage.enable", Value: new("true")},
-	{Name: "segment.ms", Value: new("1000")},
+	{Name: "segment.ms", Value: new("3000")},
 	{Name: "local.retention.bytes", Value: new("32768")},
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
-// outageLasts is the time for which the store is down before the run looks at the producers. Several uploads of each
-// partition become due in this time.
+// outageLasts is the time for which the store is down before the run looks at the producers. An upload of each
+// partition becomes due in this time.
 const outageLasts = 3 * time.Second
 
 // finish checks that producers go on while the store is down and all brokers are healthy.
