@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Warning returns a sentence for the health of the cluster if an upload of this broker stands still, or else "". Like
-// Status, it may read the disk.
+// Warning returns a sentence for the health of the cluster if an upload of this broker stands still, or a download has
+// failed. Otherwise it returns "". Like Status, it may read the disk.
 func (t *Tiers) Warning() string {
 	t.mu.Lock()
 	led := slices.Collect(maps.Values(t.led))

@@ -9,6 +9,28 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
+// The broker keys that say where tiered topics keep their old records.
+const (
+	KeyTierURL         = "remote.storage.url"
+	KeyTierEndpoint    = "remote.storage.s3.endpoint"
+	KeyTierRegion      = "remote.storage.s3.region"
+	KeyTierCredentials = "remote.storage.s3.credentials"
+	KeyTierAccessKeyID = "remote.storage.s3.access.key.id"
+	KeyTierSecretKey   = "remote.storage.s3.secret.access.key"
+	KeyTierSystem      = "remote.log.storage.system.enable"
+)
+
+// The broker keys behind TierSettings.
+const (
+	keyTierInterval    = "remote.log.manager.task.interval.ms"
+	keyTierListTimeout = "remote.list.offsets.request.timeout.ms"
+	keyTierCopyRate    = "remote.log.manager.copy.max.bytes.per.second"
+	keyTierFetchRate   = "remote.log.manager.fetch.max.bytes.per.second"
+	keyTierCache       = "remote.storage.cache.bytes"
+	keyTierCopiers     = "remote.log.manager.copier.thread.pool.size"
+	keyTierReaders     = "remote.log.reader.threads"
+)
+
 // TierSettings are the settings of a broker for tiered storage. All but Interval can change while the broker runs.
 type TierSettings struct {
 	Interval    time.Duration // between two checks of a partition

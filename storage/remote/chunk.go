@@ -67,8 +67,8 @@ func (f Folder) verified(ctx context.Context, e tier.Entry, position uint32, len
 	}
 	defer func() { _ = content.Close() }()
 	b := wire.NewBuffer(chunks.HeadBytes + int(length))
-	switch _, err = io.ReadFull(content, b.Bytes); err { //nolint:errorlint // a wrapped io.EOF is a broken connection
-	case io.EOF, io.ErrUnexpectedEOF:
+	switch _, err = io.ReadFull(content, b.Bytes); err {
+	case io.EOF, io.ErrUnexpectedEOF: //nolint:errorlint // a wrapped io.EOF is a broken connection
 		err = f.damaged(e.Object, "it ends within the chunk at position %d", position)
 	case nil:
 		if _, err = chunks.Verify(b.Bytes, f.TopicPartition, e.From); err != nil {
