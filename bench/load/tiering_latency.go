@@ -30,6 +30,7 @@ func (z *tieringSizes) measureLatency(ctx context.Context, b *bench) (found []fi
 			return err
 		}
 		defer s.store.Delay(z.delay)()
+		s.store.Forgets.Store(true)
 		uploads := interference{name: "uploads", megabytes: z.uploadMB, transfers: &s.store.Uploads}
 		for side, topic := range []string{"local", uploadedTopic} {
 			s.configs = map[string]*string{"remote.storage.enable": new(fmt.Sprint(side == 1))}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/xml"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -35,6 +36,9 @@ type Server struct {
 	Uploads   atomic.Int64 // puts of objects with records
 	Downloads atomic.Int64 // gets of such objects
 	Disturbed atomic.Int64 // requests that a fault has hit
+
+	// Forgets makes new objects with records empty. A real store does not use the processors of the clients to keep them.
+	Forgets atomic.Bool
 
 	endpoint string
 	server   http.Server
@@ -92,7 +96,11 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	body := bodies.Get().(*bytes.Buffer)
 	defer bodies.Put(body)
 	body.Reset()
-	_, err := body.ReadFrom(r.Body)
+	into := io.Writer(body)
+	if s.Forgets.Load() && HasRecords(r.URL.Path) {
+		into = io.Discard
+	}
+	_, err := io.Copy(into, r.Body)
 	if err == nil {
 		err = s.carryOut(w, r, body.Bytes())
 	}
