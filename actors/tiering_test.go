@@ -282,3 +282,35 @@ func TestSettingsDelayStopAndThrottleUploads(t *testing.T) {
 		expectEnd("with a higher rate", 80)
 	})
 }
+
+func TestFollowerSendsReaderOfOldRecordsToLeader(t *testing.T) {
+	withTierBed(t, 2, []wire.BrokerID{1, 2}, func(t *testing.T, b *tierBed) {
+		b.enable()
+		b.write(10)
+		b.offload()
+		b.await("the follower has removed the records", func() bool { return b.logOn(2, b.orders).StartOffset() == 40 })
+		if f := b.members[2].fetchInRack("b", b.orders, 0); !errors.Is(f.Err, wire.NotLeaderOrFollower) {
+			t.Errorf("fetch of an uploaded record from a follower = %v, want NOT_LEADER_OR_FOLLOWER", f.Err)
+		}
+	})
+}
+
+func TestClustersWithSameIDShareStore(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.write(5)
+		want := b.readAll()
+		b.backUp()
+		other := *b // gets the same topic id from the backup
+		other.cluster = startBackedUp(t, b.id, 1, b.bucket, "remote.storage.url", "file:///tiers")
+		defer other.end()
+		other.restore(wire.RestoreBackup{})
+		b.enable()
+		b.offload()
+		own := b.keys("")
+		other.enable()
+		other.offload()
+		other.any().DeleteTopics(t.Context(), []wire.TopicRef{{Name: "orders"}})
+		b.await("only the objects of the other cluster are gone", func() bool { return slices.Equal(b.keys(""), own) })
+		b.expectBatches(want)
+	})
+}
