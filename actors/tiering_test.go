@@ -300,17 +300,22 @@ func TestClustersWithSameIDShareStore(t *testing.T) {
 		b.write(5)
 		want := b.readAll()
 		b.backUp()
-		other := *b // gets the same topic id from the backup
-		other.cluster = startBackedUp(t, b.id, 1, b.bucket, "remote.storage.url", "file:///tiers")
+		restored := func() *tierBed { // has the topic id of the backup
+			twin := *b
+			twin.cluster = startBackedUp(t, "twin", 1, b.bucket, "remote.storage.url", "file:///tiers")
+			twin.restore(wire.RestoreBackup{})
+			return &twin
+		}
+		one, other := restored(), restored()
+		defer one.end()
 		defer other.end()
-		other.restore(wire.RestoreBackup{})
-		b.enable()
-		b.offload()
+		one.enable()
+		one.offload()
 		own := b.keys("")
 		other.enable()
 		other.offload()
 		other.any().DeleteTopics(t.Context(), []wire.TopicRef{{Name: "orders"}})
 		b.await("only the objects of the other cluster are gone", func() bool { return slices.Equal(b.keys(""), own) })
-		b.expectBatches(want)
+		one.expectBatches(want)
 	})
 }
