@@ -71,6 +71,14 @@ func TestWorkloadsFindNoViolationWhenBrokersAreKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(stage.Close)
+	for _, a := range stage.activities {
+		if f, ok := a.(*followers); ok { // the kills may leave it no time with a follower in sync
+			served := func(context.Context) (bool, error) { return f.nearby.Load() > 0, nil }
+			if err := until(t.Context(), "read from a follower", served); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	for _, m := range stage.Cluster.Members {
 		if err := stage.Load.AwaitAcknowledged(t.Context(), nil, stage.Now(), patience); err != nil {
 			t.Fatal(err)
