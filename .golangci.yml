@@ -40,6 +40,7 @@ linters:
             - "**/cluster/group/*.go"
             - "**/cluster/txn/*.go"
             - "**/cluster/tier/*.go"
+            - "**/cluster/mirror/*.go"
             - "!$test"
           deny:
             - {pkg: net, desc: "rules take values and return effects"}

@@ -140,9 +140,9 @@ type epochReader struct {
 // epoch by one.
 const maxEpochStep = 1 << 16
 
-// plausible reports whether elections, recoveries of the cluster and restores can explain a step between two epochs.
+// plausible reports whether elections, recoveries of the cluster, restores and mirrors can explain a step between two epochs.
 func (r *epochReader) plausible(step wire.LeaderEpoch) bool {
-	if step <= maxEpochStep {
+	if step <= max(maxEpochStep, r.log.Config().LeaderEpoch) {
 		return true
 	}
 	needed := (uint64(step) - maxEpochStep + wire.RecoveredEpochs - 1) / wire.RecoveredEpochs

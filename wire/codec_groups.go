@@ -23,6 +23,7 @@ var groupKinds = map[Kind]struct {
 	KindDeleteGroup:       {newGroupRequest[DeleteGroup], newGroupReply[DeletedGroup]},
 	KindGroupHistory:      {newGroupRequest[GroupHistory], newGroupReply[GroupRebalances]},
 	KindLeaveGroup:        {newGroupRequest[LeaveGroup], newGroupReply[LeftGroup]},
+	KindCopyOffsets:       {newGroupRequest[CopyOffsets], newGroupReply[MirroredGroup]},
 
 	KindShareHeartbeat:       {newGroupRequest[ShareHeartbeat], newGroupReply[ShareHeartbeatReply]},
 	KindDescribeShareOffsets: {newGroupRequest[DescribeShareOffsets], newGroupReply[ShareOffsets]},
@@ -69,6 +70,8 @@ func GroupKind(q GroupRequest) (Kind, Message, bool) {
 		return KindGroupHistory, q, true
 	case *LeaveGroup:
 		return KindLeaveGroup, q, true
+	case *CopyOffsets:
+		return KindCopyOffsets, q, true
 	case *ShareHeartbeat:
 		return KindShareHeartbeat, q, true
 	case *DescribeShareOffsets:

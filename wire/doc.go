@@ -20,6 +20,7 @@
 //	               balance.go: the shares of the brokers, and the moves that even them
 //	               backup.go: backups and restores; backup_work.go: what brokers tell each other for them
 //	               tier.go: the state of a tiered partition; tier_report.go: totals, counters and the test of the store
+//	               mirror.go: mirrors of other clusters; mirror_work.go: what brokers tell each other for them
 //	groups         groups.go: requests to the coordinator; groups_consumer.go: KIP-848 and descriptions of groups;
 //	               groups_streams.go: KIP-1071; group_partition.go: the partition whose leader coordinates a group
 //	share groups   groups_share.go: members and offsets; share.go: the state of records; share_fetch.go,

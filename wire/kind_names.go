@@ -73,4 +73,7 @@ var clientKindNames = map[Kind]string{
 	131: "verify_backup",
 	132: "delete_backup",
 	133: "restore_backup",
+	134: "describe_mirrors",
+	135: "create_mirror",
+	136: "change_mirror",
 }

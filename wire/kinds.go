@@ -91,6 +91,10 @@ const (
 	KindVerifyBackup  Kind = 131
 	KindDeleteBackup  Kind = 132
 	KindRestoreBackup Kind = 133
+
+	KindDescribeMirrors Kind = 134
+	KindCreateMirror    Kind = 135
+	KindChangeMirror    Kind = 136
 )
 
 // BetweenBrokers reports whether the kind is in the range that only brokers use.

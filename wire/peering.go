@@ -67,6 +67,10 @@ const (
 	KindBackupProgress   Kind = 106
 
 	KindProbeStore Kind = 107 // only within a Forward
+
+	// The kinds for mirrors are only used within a Forward.
+	KindMirrorProgress Kind = 108
+	KindCopyOffsets    Kind = 109
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader

@@ -32,7 +32,8 @@ func isClientChange(command metadata.Command) bool {
 	case metadata.FinishUpgrade:
 		return !c.DryRun
 	case metadata.DeleteTopics, metadata.CreateACLs, metadata.DeleteACLs, metadata.AlterCredentials,
-		metadata.ElectLeaders, metadata.AlterReassignments, metadata.RemoveBroker, metadata.ReleaseTopics:
+		metadata.ElectLeaders, metadata.AlterReassignments, metadata.RemoveBroker, metadata.ReleaseTopics,
+		metadata.CreateMirror, metadata.ChangeMirror:
 		return true
 	}
 	return false

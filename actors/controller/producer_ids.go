@@ -100,6 +100,9 @@ func (p *producerIDs) Receive(ctx actor.Context) {
 
 // serve gives ids to the waiting callers, and requests the next block when the current block is used up.
 func (p *producerIDs) serve(ctx actor.Context) {
+	if p.next < p.sys.Image.Load().ProducerIDs().First && !planted.ProducerIDsReused {
+		p.next = p.end // the source of a new mirror may have the same ids
+	}
 	for len(p.waiting) > 0 && p.next < p.end {
 		request := p.waiting[0]
 		p.waiting = p.waiting[1:]

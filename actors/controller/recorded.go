@@ -21,7 +21,7 @@ func (d *decider) Recordings() []*recording.Recording {
 		return nil
 	}
 	switch m.command.(type) {
-	case metadata.AlterCredentials, metadata.FoundCluster:
+	case metadata.AlterCredentials, metadata.FoundCluster, metadata.CreateMirror:
 		return nil
 	}
 	snapshot := m.image.WithoutCredentials().EncodeSnapshot()

@@ -182,6 +182,7 @@ var duties = map[string]string{
 	"forward":              "answers the requests of other brokers",
 	"producer-ids":         "allocates producer ids",
 	"tiers":                "starts the uploads and deletions of the tiered partitions that this broker leads",
+	"mirrors":              "starts the pullers of mirrors, and their stewards while this broker is the controller",
 	"backups":              "starts backups and restores while this broker is the controller",
 	"groups":               "supervises the coordinators of consumer groups",
 	"transactions":         "supervises the coordinators of transactions",
@@ -198,6 +199,8 @@ func (o *Observer) does(n *node) string {
 	}
 	kind, below, _ := strings.Cut(n.Name, "/")
 	switch kind {
+	case "mirrors":
+		return "fetches the mirrored partitions that this broker leads"
 	case "controller":
 		return o.controls()
 	case "topic":

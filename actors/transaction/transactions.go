@@ -69,6 +69,8 @@ func limitsOf(image *metadata.Local) *txn.Config {
 		MaxTimeout:    image.Millis("transaction.max.timeout.ms"),
 		AbortInterval: image.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 		Expiry:        image.Millis("transactional.id.expiration.ms"),
+
+		FirstProducerID: image.ProducerIDs().First,
 	}
 }
 
@@ -77,7 +79,7 @@ func (t *Transactions) Shards() *coordinator.Shards { return t.shards }
 
 // ImageChanged informs the coordinators of changed configurations. Sys.Image has the new metadata image already.
 func (t *Transactions) ImageChanged(image *metadata.Local, delta *metadata.Delta) {
-	if len(delta.Configs) > 0 {
+	if len(delta.Configs) > 0 || t.limits.Load().FirstProducerID != image.ProducerIDs().First {
 		t.limits.Store(limitsOf(image))
 		t.shards.Send(&configured{})
 	}

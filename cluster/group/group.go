@@ -189,6 +189,8 @@ func (g *Group) Handle(q wire.GroupRequest, call Call, view wire.View, now time.
 		g.deleteShareOffsets(t, q, call)
 	case *wire.CommitOffsets:
 		g.commit(t, q, call)
+	case *wire.CopyOffsets:
+		t.answer(call, g.copyOffsets(t, q))
 	case *wire.FetchOffsets:
 		t.answer(call, g.fetch(t, q))
 	case *wire.DeleteOffsets:

@@ -18,7 +18,7 @@ func CheckName(q wire.GroupRequest) error {
 		if q.Transaction == nil {
 			return nil
 		}
-	case *wire.FetchOffsets, *wire.DescribeGroup, *wire.DeleteGroup, *wire.GroupHistory:
+	case *wire.FetchOffsets, *wire.CopyOffsets, *wire.DescribeGroup, *wire.DeleteGroup, *wire.GroupHistory:
 		return nil
 	}
 	return wire.Errorf(wire.InvalidGroupID, "the group id is empty")

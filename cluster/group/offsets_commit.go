@@ -87,12 +87,9 @@ func (g *Group) commitOffset(t *turn, q *wire.CommitOffsets, o wire.OffsetCommit
 	if g.consumer != nil && g.consumer.mustRejoinToCommit(q.Member, wire.TopicPartition{Topic: present.ID, Partition: o.Partition}) {
 		return abortableIn(t, wire.Errorf(wire.RebalanceInProgress, "the member does not own partition %d of topic %q: join again", o.Partition, present.Name))
 	}
-	if limit := min(g.config.MaxOffsetMetadataBytes, maxStringBytes); len(o.Metadata) > limit {
-		return wire.Errorf(wire.OffsetMetadataTooLarge, "the metadata has %d bytes, at most %d are allowed", len(o.Metadata), limit)
-	}
 	v := offsetValue{
 		offset:      int64(o.Offset),
-		leaderEpoch: int32(o.LeaderEpoch),
+		leaderEpoch: int32(max(o.LeaderEpoch, wire.NoEpoch)),
 		metadata:    []byte(o.Metadata),
 		committedAt: t.now.UnixMilli(),
 		expiresAt:   -1,
@@ -102,7 +99,15 @@ func (g *Group) commitOffset(t *turn, q *wire.CommitOffsets, o wire.OffsetCommit
 		v.expiresAt = t.now.Add(o.ExpiresAfter).UnixMilli()
 		v.leaderEpoch = int32(wire.NoEpoch)
 	}
-	r := newOffsetRecord(g.id, present.Name, o.Partition, v)
+	return g.storeOffset(t, present, o.Partition, v)
+}
+
+// storeOffset emits the record of an offset, and applies it.
+func (g *Group) storeOffset(t *turn, present wire.Topic, partition int32, v offsetValue) error {
+	if limit := min(g.config.MaxOffsetMetadataBytes, maxStringBytes); len(v.metadata) > limit {
+		return wire.Errorf(wire.OffsetMetadataTooLarge, "the metadata has %d bytes, at most %d are allowed", len(v.metadata), limit)
+	}
+	r := newOffsetRecord(g.id, present.Name, partition, v)
 	if t.size+len(r.Key)+len(r.Value) > maxTurnBytes {
 		return wire.Errorf(wire.InvalidCommitOffsetSize, "the commit exceeds %d bytes: commit fewer offsets at once", maxTurnBytes)
 	}
@@ -115,11 +120,11 @@ func (g *Group) commitOffset(t *turn, q *wire.CommitOffsets, o wire.OffsetCommit
 	}
 	var committed committedOffset
 	if t.pending != nil {
-		t.emitPending(r, namedPartition{topic.name, o.Partition})
-		committed = g.offsets.addPending(topic, o.Partition, v, t.pending.Of.Identity.Producer, t.pending.number)
+		t.emitPending(r, namedPartition{topic.name, partition})
+		committed = g.offsets.addPending(topic, partition, v, t.pending.Of.Identity.Producer, t.pending.number)
 	} else {
 		t.emit(r)
-		committed = g.offsets.put(topic, o.Partition, v)
+		committed = g.offsets.put(topic, partition, v)
 	}
 	topic.checkDeleted(t.view)
 	g.offsets.nextExpiry = earlier(g.offsets.nextExpiry, time.UnixMilli(g.expiryOf(committed)))

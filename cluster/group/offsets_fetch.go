@@ -103,7 +103,7 @@ func (topic *topicOffsets) fetchedOffset(view wire.View, partition int32, stable
 		return f
 	}
 	f.Offset = wire.Offset(c.offset)
-	f.LeaderEpoch = wire.LeaderEpoch(c.leaderEpoch)
+	f.LeaderEpoch = max(wire.LeaderEpoch(c.leaderEpoch), wire.NoEpoch) // see copiedEpoch
 	f.Metadata = c.metadata()
 	f.Committed, f.Pace = time.UnixMilli(c.committedAt), c.pace.wire()
 	return f

@@ -44,3 +44,43 @@ func (c AllocateProducerIDs) Decide(img *Image, _ Env) Decision {
 		Reply:   AllocatedProducerIDs{First: first, Count: count},
 	}
 }
+
+// ProducerIDsSkipped makes the cluster count its producer ids from a random number. Mirrored batches keep their ids. If
+// a local producer had one of these, a partition could acknowledge its batch as a duplicate, and lose it.
+//
+// A cluster skips when it is founded, and with each new mirror, since a restored or copied cluster shares the counter of
+// its original.
+type ProducerIDsSkipped struct {
+	First       wire.ProducerID // no broker hands out a lower id from now on
+	SharedBelow wire.ProducerID // end of the ids that the cluster has counted from 0, as Kafka does
+}
+
+// ProducerIDs returns the last skip. It is zero if the cluster counts from 0.
+func (img *Image) ProducerIDs() ProducerIDsSkipped { return img.producerIDs }
+
+// With these sizes of skips, ids stay below 2^53, so programs that read JSON get them exactly.
+const (
+	leastSkip = 1 << 40
+	firstSkip = 1 << 51
+	laterSkip = 1 << 44
+)
+
+func (img *Image) skipProducerIDs(random uint64) *ProducerIDsSkipped {
+	r := &ProducerIDsSkipped{First: img.nextProducerID + leastSkip, SharedBelow: img.producerIDs.SharedBelow}
+	if img.nextProducerID >= leastSkip {
+		r.First += wire.ProducerID(random % laterSkip)
+		return r
+	}
+	r.First, r.SharedBelow = r.First+wire.ProducerID(random%firstSkip), img.nextProducerID
+	return r
+}
+
+func (*ProducerIDsSkipped) kind() Kind { return KindProducerIDsSkipped }
+
+func (r *ProducerIDsSkipped) apply(d *draft) error {
+	if r.First < d.nextProducerID {
+		return mismatch("the record skips to producer id %d, but the next free id is %d", r.First, d.nextProducerID)
+	}
+	d.producerIDs, d.nextProducerID = *r, r.First
+	return nil
+}

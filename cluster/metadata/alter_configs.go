@@ -160,7 +160,7 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 			allowed: func(*ConfigKey) error { return nil },
 			unknown: func(name string) error { return unknownKey("topic", name, NearestTopicKey(name)) },
 			validate: func(next []Setting, changed func(string) bool) error {
-				return cmp.Or(validateCompactionLags(next, a.sources(), changed),
+				return cmp.Or(t.checkCopiedSettings(next), validateCompactionLags(next, a.sources(), changed),
 					a.img.validateTiering(t.name, t.configs, next, a.sources()))
 			},
 		}, nil

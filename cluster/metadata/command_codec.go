@@ -61,6 +61,12 @@ const (
 	CommandAdvanceTier           CommandKind = 42
 	CommandTrimTier              CommandKind = 43
 	CommandForgetTiers           CommandKind = 44
+	CommandCreateMirror          CommandKind = 45
+	CommandChangeMirror          CommandKind = 46
+	CommandSyncMirror            CommandKind = 47
+	CommandInterruptMirror       CommandKind = 48
+	CommandMarkMirror            CommandKind = 49
+	CommandCopyAccess            CommandKind = 50
 )
 
 // Limits of commands and replies, in bytes.
@@ -126,6 +132,12 @@ var commandCodecs = [256]struct {
 	CommandAdvanceTier:           {command[AdvanceTier], errorReply},
 	CommandTrimTier:              {command[TrimTier], errorReply},
 	CommandForgetTiers:           {command[ForgetTiers], errorReply},
+	CommandCreateMirror:          {command[CreateMirror], errorReply},
+	CommandChangeMirror:          {command[ChangeMirror], errorReply},
+	CommandSyncMirror:            {command[SyncMirror], errorsReply},
+	CommandInterruptMirror:       {command[InterruptMirror], errorReply},
+	CommandMarkMirror:            {command[MarkMirror], errorReply},
+	CommandCopyAccess:            {command[CopyAccess], errorReply},
 }
 
 // command writes or reads commands of type T.

@@ -11,9 +11,12 @@ func (ElectReported) commandKind() CommandKind       { return CommandElectReport
 
 func (c *FoundCluster) fields(f *codec) {
 	text(f, &c.ClusterID)
-	if f.includes(len(c.Credentials.Users)+len(c.ACLs) > 0) {
+	if f.includes(len(c.Credentials.Users)+len(c.ACLs) > 0 || c.Random != 0) {
 		f.structure(c.Credentials.fields)
 		list(f, &c.ACLs, aclFields)
+	}
+	if f.includes(c.Random != 0) {
+		number(f, &c.Random)
 	}
 }
 

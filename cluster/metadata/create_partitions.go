@@ -46,6 +46,14 @@ func (img *Image) morePartitions(m wire.MorePartitions, room int) (*PartitionsAd
 	if t == nil {
 		return nil, wire.Errorf(wire.UnknownTopicOrPartition, "topic %.300q does not exist", m.Topic)
 	}
+	if err := t.mirror.Refusal(t.name); err != nil {
+		return nil, err
+	}
+	return img.addPartitions(t, m, room)
+}
+
+// addPartitions returns the record that gives a topic m.Count partitions, with at most "room" new ones.
+func (img *Image) addPartitions(t *topic, m wire.MorePartitions, room int) (*PartitionsAdded, error) {
 	added := int(m.Count) - int(t.partitions)
 	switch {
 	case wire.IsInternalTopic(t.name):

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -52,10 +53,11 @@ func (c *credentials) Example(m wire.ScramMechanism) (wire.ScramCredential, bool
 // Secret implements wire.Credentials.
 func (c *credentials) Secret() []byte { return c.secret }
 
-// WithoutCredentials returns the image without the credentials of its users.
+// WithoutCredentials returns the image without the credentials of its users and its mirrors.
 func (img *Image) WithoutCredentials() *Image {
 	public := *img
 	public.users = new(credentials)
+	public.mirrors = img.changedMirrors(func(m *mirror.Mirror) { m.Login = wire.MirrorLogin{} })
 	return &public
 }
 

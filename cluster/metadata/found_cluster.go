@@ -11,6 +11,7 @@ type FoundCluster struct {
 	// Credentials has the first users, so that clients can authenticate from the beginning. It can be empty.
 	Credentials AlterCredentials
 	ACLs        []wire.ACL // what these users may do
+	Random      uint64     // chooses the first producer id; with 0, the cluster counts from 0
 }
 
 // Decide implements Command.
@@ -43,6 +44,9 @@ func (c FoundCluster) Decide(img *Image, env Env) Decision {
 		}
 	}
 	records = append(records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigBroker}, Set: set})
+	if c.Random != 0 {
+		records = append(records, img.skipProducerIDs(c.Random))
+	}
 	security, err := c.security()
 	if err != nil {
 		return refused(err)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/access"
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/quota"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -26,6 +27,7 @@ type Image struct {
 	nextBroker     wire.BrokerID
 	nextTopic      TopicNumber
 	nextProducerID wire.ProducerID
+	producerIDs    ProducerIDsSkipped
 
 	brokers     []*broker     // sorted by id
 	removedDirs []DirectoryID // directories of removed brokers, sorted; no broker can register with them again
@@ -49,6 +51,7 @@ type Image struct {
 	backups   Backups
 	restore   Restore
 	tiers     tiers
+	mirrors   []*mirror.Mirror // sorted by name
 
 	acls   *access.Rules
 	quotas *quota.Limits

@@ -122,6 +122,9 @@ var newRecords = [256]func() Record{
 	KindRestoreChanged:       newRecord[RestoreChanged],
 	KindTierChanged:          newRecord[TierChanged],
 	KindTiersForgotten:       newRecord[TiersForgotten],
+	KindMirrorChanged:        newRecord[MirrorChanged],
+	KindTopicMirrored:        newRecord[TopicMirrored],
+	KindProducerIDsSkipped:   newRecord[ProducerIDsSkipped],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

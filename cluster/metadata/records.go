@@ -44,6 +44,9 @@ const (
 	KindRestoreChanged       Kind = 25
 	KindTierChanged          Kind = 26
 	KindTiersForgotten       Kind = 27
+	KindMirrorChanged        Kind = 28
+	KindTopicMirrored        Kind = 29
+	KindProducerIDsSkipped   Kind = 30
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48

@@ -3,6 +3,7 @@ package metadata
 import (
 	"math"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -39,6 +40,7 @@ func (r *ClusterRecovered) apply(d *draft) error {
 	d.nextProducerID += recoveredProducerIDs
 	d.reports = sorted[report]{}
 	d.doubtTiers()
+	d.mirrors = d.changedMirrors(func(m *mirror.Mirror) { m.Paused = true }) // the lost entries may have promoted their topics
 	for _, old := range d.brokers {
 		b := *old
 		b.Fenced, b.ShuttingDown = true, false

@@ -14,7 +14,7 @@ import (
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
 //	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
-//	 backups, restore, [heads of tiers, dropped tiers]]
+//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors]]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -207,7 +207,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withTiers := img.tiers.heads.len()+img.tiers.dropped.len() > 0
+	withMirrors := len(img.mirrors) > 0 || img.producerIDs != ProducerIDsSkipped{}
+	withTiers := withMirrors || img.tiers.heads.len()+img.tiers.dropped.len() > 0
 	withBackups := withTiers || img.backups.Order.Number != 0 || img.restore.Number != 0
 	withBalancing := withBackups || img.hasBalancing()
 	withDeletions := withBalancing || img.deleted.len() > 0
@@ -230,6 +231,9 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	}
 	if f.includes(withTiers) {
 		f.structure(img.tiers.fields)
+	}
+	if f.includes(withMirrors) {
+		f.structure(img.mirrorFields)
 	}
 }
 
@@ -281,6 +285,7 @@ func (t *topic) write(f *codec) {
 		f.structure(p.fields)
 	}
 	f.written = written
+	t.mirrorFields(f)
 }
 
 func readTopic(f *codec) *topic {
@@ -288,6 +293,9 @@ func readTopic(f *codec) *topic {
 	var partitions []partition
 	t.head(f)
 	list(f, &partitions, (*partition).fields)
+	if t.mirrorFields(f); t.mirror.ReadOnly() && len(t.mirror.Partitions) != len(partitions) {
+		f.r.fail("topic %q has %d partitions, but %d mirrored ones", t.name, len(partitions), len(t.mirror.Partitions))
+	}
 	if len(partitions) == 0 || !orderedSettings(t.configs) {
 		f.r.fail("topic %q has no partitions, or its configurations are not sorted", t.name)
 	}

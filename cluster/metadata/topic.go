@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -29,6 +30,7 @@ type topic struct {
 	leaderless  int32 // number of partitions without a leader
 	reassigning int32 // number of partitions that are being reassigned
 	chunks      []*chunk
+	mirror      *mirror.Topic // nil unless the topic is or was mirrored
 }
 
 const chunkPartitions = 64

@@ -1,6 +1,10 @@
 package txn
 
-import "time"
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // Config has the limits and timeouts of transactions. The comments give the names of the Kafka settings.
 type Config struct {
@@ -9,6 +13,8 @@ type Config struct {
 	// (transaction.abort.timed.out.transaction.cleanup.interval.ms).
 	AbortInterval time.Duration
 	Expiry        time.Duration // transactional.id.expiration.ms: how long an unused id is kept
+	// FirstProducerID is the lowest id that a starting producer gets. The source of a mirror may have the lower ones too.
+	FirstProducerID wire.ProducerID
 }
 
 // DefaultConfig returns Kafka's defaults.

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -59,7 +60,7 @@ func (c *Coordinator) initProducer(t *turn, r *request, q *wire.InitProducerID) 
 		c.refuse(t, r, x, errFenced(x, given))
 		return
 	}
-	if x.state == unknown || next.Epoch > lastEpoch {
+	if x.state == unknown || next.Epoch > lastEpoch || !continues && next.Producer < c.config.FirstProducerID {
 		fresh, ok := c.producerID(t, x)
 		if !ok {
 			c.park(t, r, x, initWaitLimit)
@@ -103,6 +104,7 @@ func errFenced(x *transaction, given wire.ProducerIdentity) error {
 // producerID takes an unused producer id. If there is none, it requests one and returns false. When the new id arrives, the
 // method Allocated handles the waiting requests of x again.
 func (c *Coordinator) producerID(t *turn, x *transaction) (wire.ProducerID, bool) {
+	c.spare = slices.DeleteFunc(c.spare, func(id wire.ProducerID) bool { return id < c.config.FirstProducerID })
 	if n := len(c.spare); n > 0 {
 		id := c.spare[n-1]
 		c.spare = c.spare[:n-1]

@@ -57,6 +57,7 @@ var mayImport = map[string][]string{
 	"storage/remote":                  {"wire", "wire/record", "storage/chunks", "storage/objects", "cluster/tier"},
 	"storage/chunks":                  {"wire"},
 	"cluster/backup":                  {"wire"},
+	"cluster/mirror":                  {"wire", "wire/record"},
 	"cluster/tier":                    {"wire"},
 	"cluster/replica":                 {"wire"},
 	"cluster/fields":                  {},
@@ -65,7 +66,7 @@ var mayImport = map[string][]string{
 	"cluster/txn":                     {"wire", "cluster/fields"},
 	"cluster/share":                   {"wire", "cluster/fields"},
 	"cluster/explain":                 {"wire"},
-	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/quota", "cluster/share", "cluster/tier"},
+	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/mirror", "cluster/quota", "cluster/share", "cluster/tier"},
 	"cluster/access":                  {"wire"},
 	"cluster/quota":                   {"wire"},
 	"cluster/gossip":                  {"wire"},
@@ -86,7 +87,7 @@ var mayImport = map[string][]string{
 	// actors/share and actors/transaction on actors/coordinator.
 	"actors/planted":     {},
 	"actors/system":      {"wire", "wire/peer", "cluster/metadata", "cluster/recording"},
-	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
+	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/mirror", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
 	"actors/share":       {"wire", "cluster/recording", "cluster/share", "cluster/metadata", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/controller":  {"wire", "wire/peer", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
@@ -94,6 +95,9 @@ var mayImport = map[string][]string{
 	"actors/backup": {
 		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier",
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
+	},
+	"actors/mirror": {
+		"wire", "cluster/mirror", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
 	},
 	"actors/tier": {
 		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
@@ -104,7 +108,7 @@ var mayImport = map[string][]string{
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier",
+		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 

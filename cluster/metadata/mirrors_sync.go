@@ -1,0 +1,225 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// SyncMirror adapts the topics of a mirror to the source: it adds topics and partitions, copies settings, and keeps the
+// leader epochs above the source's. The reply is a []error in the order of Topics.
+type SyncMirror struct {
+	MirrorVersion
+	Topics []SourceTopic // sorted by name
+}
+
+// SourceTopic is what the controller needs to know of a topic of a source.
+type SourceTopic struct {
+	Name       string
+	ID         wire.TopicID
+	Settings   []Setting // valid values of mirror.CopiedKeys, sorted
+	Partitions []SourcePartition
+}
+
+// SourcePartition is a partition of a SourceTopic.
+type SourcePartition struct {
+	LeaderEpoch wire.LeaderEpoch
+	Start       wire.Offset // 0 if unknown
+}
+
+// NewSourceTopic converts a topic of a survey with settings and bounds. It also returns the settings that it leaves out,
+// because Troupe does not accept their values.
+func NewSourceTopic(t *mirror.SourceTopic) (s SourceTopic, omitted []string, _ error) {
+	if err := cmp.Or(t.Err, t.SettingsErr); err != nil {
+		return s, nil, err
+	}
+	s = SourceTopic{Name: t.Name, ID: t.ID, Partitions: make([]SourcePartition, len(t.Partitions))}
+	for i, p := range t.Partitions {
+		if s.Partitions[i].LeaderEpoch = p.Leader.LeaderEpoch; p.Err == nil {
+			s.Partitions[i].Start = max(p.Start, 0)
+		}
+	}
+	for _, name := range mirror.CopiedKeys() {
+		value, given := t.Settings[name]
+		if !given {
+			continue
+		}
+		key, _ := LookupTopicKey(name)
+		switch err := key.Validate(key.Canonical(value)); {
+		case err == nil:
+			s.Settings = append(s.Settings, Setting{name, key.Canonical(value)})
+		case slices.Contains(inheritedKeys, name):
+			return s, nil, err
+		default:
+			omitted = append(omitted, fmt.Sprintf("%s=%.100s", name, value))
+		}
+	}
+	return s, omitted, nil
+}
+
+// Decide implements Command.
+func (c SyncMirror) Decide(img *Image, env Env) Decision {
+	m, outdated := c.find(img)
+	s := newMirrorSync(img, env, m)
+	reply := make([]error, len(c.Topics))
+	seen := make(map[wire.TopicID]bool, len(c.Topics))
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		if seen[t.ID] || i > 0 && c.Topics[i-1].Name >= t.Name {
+			outdated = wire.Errorf(wire.InvalidRequest, "the source lists the name or the id of topic %.300q twice", t.Name)
+		}
+		if seen[t.ID], reply[i] = true, outdated; outdated == nil {
+			reply[i] = s.topic(t)
+		}
+	}
+	d := s.decision()
+	d.Reply = reply
+	return d
+}
+
+// WouldSync reports whether a SyncMirror would change a topic, or why it would refuse it.
+func (l *Local) WouldSync(m *mirror.Mirror, t *SourceTopic) (bool, error) {
+	s := newMirrorSync(l.Image, Env{Static: l.static, NewTopicID: func() wire.TopicID { return wire.TopicID{} }}, m)
+	err := s.topic(t)
+	return len(s.records)+len(s.epochs) > 0, err
+}
+
+// mirrorSync is the state of SyncMirror.Decide.
+type mirrorSync struct {
+	mirrorEdit
+	img      *Image
+	env      Env
+	mirror   *mirror.Mirror
+	creation creation
+}
+
+func newMirrorSync(img *Image, env Env, m *mirror.Mirror) *mirrorSync {
+	return &mirrorSync{img: img, env: env, mirror: m, creation: creation{img: img, env: env, next: img.nextTopic, room: MaxPartitionsPerRequest}}
+}
+
+// topic adds the records for one topic, or none if it returns an error.
+func (s *mirrorSync) topic(source *SourceTopic) error {
+	t := s.img.topicByName(source.Name)
+	own := t != nil && t.mirror.ReadOnly() && t.mirror.Mirror == s.mirror.ID
+	switch {
+	case source.ID.IsZero():
+		return wire.Errorf(wire.UnsupportedVersion, "the source has no topic ids: it needs Kafka 2.8 or later")
+	case slices.ContainsFunc(source.Partitions, func(p SourcePartition) bool { return p.LeaderEpoch > mirror.MaxSourceEpoch }):
+		return wire.Errorf(wire.InvalidRequest, "a leader epoch at the source is above %d", mirror.MaxSourceEpoch)
+	case own && t.mirror.SourceID == source.ID:
+		return s.update(t, source, false)
+	case own || !s.mirror.Selects(source.Name): // the partitions of a topic that was created again say so themselves
+		return nil
+	case t == nil:
+		return s.create(source)
+	}
+	if err := s.mayTakeOver(t, source); err != nil {
+		return err
+	}
+	return s.update(t, source, true)
+}
+
+func (s *mirrorSync) mayTakeOver(t *topic, source *SourceTopic) error {
+	why := ""
+	switch {
+	case t.mirror.ReadOnly():
+		why = "mirror " + t.mirror.MirrorName + " has a topic with this name: exclude it from one of the mirrors"
+	case t.id != source.ID:
+		why = "this cluster has another topic with this name: delete that topic, or exclude it from the mirror"
+	case !s.mirror.Reverse:
+		why = "this cluster has the same topic, and clients can write it: give --reverse to make it follow the source"
+	case t.tiered() || s.img.restore.has(t):
+		why = "the topic here is tiered, or is being restored: delete it, and the mirror copies it again"
+	case int(t.partitions) > len(source.Partitions):
+		why = "the topic has more partitions here than at the source: add them there"
+	default:
+		return nil
+	}
+	return wire.Errorf(wire.TopicAlreadyExists, "%s", why)
+}
+
+func (s *mirrorSync) create(source *SourceTopic) error {
+	if err := s.creation.validateName(source.Name); err != nil {
+		return err
+	}
+	assignment, err := s.creation.assignReplicas(wire.NewTopic{Partitions: int32(len(source.Partitions)), ReplicationFactor: -1})
+	if err != nil {
+		return err
+	}
+	id := source.ID
+	if s.img.WasDeleted(id) { // a broker that returns would take its log of the deleted topic for one of the new topic
+		id = wire.TopicID{}
+	}
+	created := s.creation.topic(source.Name, id, s.settings(nil, source), assignment)
+	s.records = append(s.records, created)
+	t := &topic{number: created.Topic}
+	s.begin(t, source)
+	s.addPartitions(t, created.Partitions, source)
+	return nil
+}
+
+// begin makes a topic one of the mirror.
+func (s *mirrorSync) begin(t *topic, source *SourceTopic) {
+	*s.state(t) = mirror.Topic{Mirror: s.mirror.ID, MirrorName: s.mirror.Name, SourceID: source.ID, State: s.mirror.State}
+}
+
+func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error {
+	var added []NewPartition
+	if len(source.Partitions) > int(t.partitions) {
+		more, err := s.img.addPartitions(t, wire.MorePartitions{Count: int32(len(source.Partitions))}, s.creation.room)
+		if err != nil {
+			return err
+		}
+		added, s.records = more.Partitions, append(s.records, more)
+		s.creation.room -= len(added)
+	}
+	if set := s.settings(t.configs, source); len(set) > 0 {
+		s.records = append(s.records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: set})
+	}
+	if takeOver {
+		s.begin(t, source)
+	}
+	for number := range min(t.partitions, int32(len(source.Partitions))) {
+		p, _ := t.partition(number)
+		step := mirror.RaisedEpoch(p.leaderEpoch, source.Partitions[number].LeaderEpoch) - p.leaderEpoch
+		if takeOver {
+			state, before := s.state(t), t.mirror.Partition(number)
+			state.Partitions = append(state.Partitions, mirror.Partition{
+				RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset,
+				Began: inMillis(s.env.Now), OwnBelow: s.raise(p, max(step, 1)),
+			})
+		} else if step > 0 {
+			s.raise(p, step)
+		}
+	}
+	s.addPartitions(t, added, source)
+	return nil
+}
+
+// addPartitions lets new partitions begin at the source's log start, and above its leader epoch.
+func (s *mirrorSync) addPartitions(t *topic, added []NewPartition, source *SourceTopic) {
+	for i, p := range added {
+		number, state := t.partitions+int32(i), s.state(t)
+		from := source.Partitions[number]
+		epoch := mirror.RaisedEpoch(0, from.LeaderEpoch)
+		state.Partitions = append(state.Partitions, mirror.Partition{RestartEpoch: epoch, RestartOffset: from.Start, Began: inMillis(s.env.Now)})
+		s.epochs = append(s.epochs, PartitionChange{
+			Topic: t.number, Partition: number, PartitionEpoch: 1, LeaderEpoch: epoch, Leader: p.Leader, ISR: p.ISR,
+		})
+	}
+}
+
+// settings returns the settings that a topic needs besides its own. Those that decide about its records never depend on
+// the defaults of this cluster.
+func (s *mirrorSync) settings(own []Setting, source *SourceTopic) (set []Setting) {
+	for _, want := range source.Settings {
+		_, has := setting(own, want.Key)
+		if topicValue(want.Key, own, s.creation.sources()).text() != want.Value || !has && slices.Contains(inheritedKeys, want.Key) {
+			set = append(set, want)
+		}
+	}
+	return set
+}

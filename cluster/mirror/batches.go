@@ -1,0 +1,55 @@
+package mirror
+
+import (
+	"errors"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// run is the part of an answer that continues a log.
+type run struct {
+	batches []byte
+	first   wire.Offset   // base offset of the first batch
+	last    record.Header // with the source's leader epoch
+	thinned bool          // compaction has removed records in or before the batches
+}
+
+// continuation returns the whole batches of an answer that have offsets from a log end on, and gives them a local leader
+// epoch. It returns an error only if the first of them cannot be copied.
+func continuation(answer []byte, end wire.Offset, epoch wire.LeaderEpoch) (r run, _ error) {
+	for rest := answer; len(rest) > 0; {
+		h, batch, after, err := record.Next(rest)
+		if err == nil {
+			err = h.Consistent()
+		}
+		if err == nil && len(r.batches)+len(batch) > wire.LargestBatchBytes {
+			err = wire.MessageTooLarge
+		}
+		switch begun := len(r.batches) > 0; {
+		case errors.Is(err, record.ErrTruncated), begun && (err != nil || h.BaseOffset < end):
+			return r, nil
+		case err != nil:
+			return r, err
+		case h.NextOffset() <= end:
+			answer, rest = after, after
+			continue
+		case !begun:
+			r.first = h.BaseOffset
+		}
+		record.SetLeaderEpoch(batch, epoch)
+		r.thinned = r.thinned || h.BaseOffset > end || h.Count <= h.LastOffsetDelta
+		r.batches, r.last = answer[:len(r.batches)+len(batch)], h
+		end, rest = h.NextOffset(), after
+	}
+	return r, nil
+}
+
+// sameBatch reports whether two headers belong to the same batch. If compaction has rewritten either one, it compares
+// only the fields that stay.
+func sameBatch(a, b *record.Header) bool {
+	rewritten := func(h *record.Header) bool { return h.Count <= h.LastOffsetDelta || h.HasDeleteHorizon() }
+	sameOffsets := a.BaseOffset == b.BaseOffset && a.LastOffsetDelta == b.LastOffsetDelta
+	sameProducer := a.Producer == b.Producer && a.ProducerEpoch == b.ProducerEpoch && a.BaseSequence == b.BaseSequence
+	return sameOffsets && sameProducer && (a.CRC == b.CRC || rewritten(a) || rewritten(b))
+}

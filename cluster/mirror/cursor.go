@@ -1,0 +1,280 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// Log describes the leader's log of a mirrored partition.
+type Log struct {
+	LeaderEpoch wire.LeaderEpoch // in which the replica leads
+	Start, End  wire.Offset
+	Last        *record.Header // of the batch before End; nil if the log has no records
+}
+
+// Step is what a Cursor needs next.
+type Step int8
+
+// The steps of a Cursor. Each election at the source and each error lead back to Locating, so the cursor compares the
+// logs again before it copies.
+const (
+	Locating  Step = iota // the source's leader, for Locate
+	Comparing             // the answer to Fetch, which asks for the last local batch
+	Copying               // the answer to Fetch, which asks for the next batches
+	Bounding              // the source's offsets, for Bounded
+	Ended                 // nothing: the cursor has asked for a stop or a restart
+)
+
+// Cursor copies one partition in one local leader epoch. It has at most one request to the source at a time. It does not
+// wait for appends: if one fails, the caller calls Rewind.
+type Cursor struct {
+	state Partition
+	place Place
+	log   Log // as it will be after all appends
+	step  Step
+
+	lastEpoch wire.LeaderEpoch // source's leader epoch of the last batch, or NoEpoch
+	noEpochs  bool             // the source may not know that epoch
+	compared  wire.LeaderEpoch // see wire.PulledPartition
+	shortAt   time.Time        // since when the source has ended below the log; or zero
+
+	sourceStart, sourceEnd wire.Offset
+	began                  time.Time // no record of the log was fetched earlier
+	lag                    lag
+}
+
+// Effects is what the caller of a Cursor has to do.
+type Effects struct {
+	Batches []byte      // to append
+	From    wire.Offset // where the log must end for that
+
+	Stop    Stop        // to store in the metadata, unless it is zero
+	Restart wire.Offset // where the controller has to restart the partition, unless it is 0
+	Problem error       // to show; the next step waits a moment
+}
+
+const (
+	// PartitionBytes is the size of the batches that one fetch asks of a partition.
+	PartitionBytes = 2 << 20
+	// shortPatience is how long a source must end below the log before the partition stops. A leader that was replaced
+	// gives the same answer for a moment.
+	shortPatience = 15 * time.Second
+)
+
+// NewCursor returns the cursor for a partition whose replica has begun to lead. The place needs no leader.
+func NewCursor(place Place, state Partition, log Log) *Cursor {
+	c := &Cursor{state: state, place: place, sourceEnd: wire.NoOffset, began: state.Began}
+	if log.End >= state.CaughtUp.End { // an unclean election may have shortened the log
+		c.lag.reached = state.CaughtUp
+	}
+	c.Rewind(log)
+	return c
+}
+
+// Rewind makes the cursor continue at the real end of the log. No append and no request may be on its way.
+func (c *Cursor) Rewind(log Log) {
+	c.log, c.step, c.lastEpoch, c.compared = log, Locating, wire.NoEpoch, wire.NoEpoch
+	if c.ownRecords() {
+		// The source was promoted from a copy of this log. It answers that this epoch ends at its promotion offset.
+		c.lastEpoch = log.Last.LeaderEpoch
+	}
+	if c.state.Stop.Why != "" {
+		c.step = Ended
+	}
+}
+
+// ownRecords reports whether the log ends with a batch that it had before a reverse mirror took it over.
+func (c *Cursor) ownRecords() bool {
+	return c.log.Last != nil && c.log.Last.LeaderEpoch < c.state.OwnBelow
+}
+
+// Step returns what the cursor needs next.
+func (c *Cursor) Step() Step { return c.step }
+
+// Place returns the partition of the source, with its last known leader.
+func (c *Cursor) Place() Place { return c.place }
+
+// Locate takes the leader from a survey that Mirror.CheckCluster has accepted.
+func (c *Cursor) Locate(s *Survey) Effects {
+	t, err := s.Find(c.place.Topic, c.place.ID)
+	if err != nil {
+		return Effects{Problem: err}
+	}
+	if int(c.place.Partition) >= len(t.Partitions) {
+		return Effects{Problem: errors.New("the source does not have this partition")}
+	}
+	if c.place.Leader = t.Partitions[c.place.Partition].Leader; c.place.Leader.Broker == wire.NoBroker {
+		return Effects{Problem: errors.New("the partition has no leader at the source")}
+	}
+	if c.step = Comparing; c.log.Last == nil {
+		c.step = Copying
+	}
+	return Effects{}
+}
+
+// Fetch returns the next request in the steps Comparing and Copying.
+func (c *Cursor) Fetch() Fetch {
+	f := Fetch{Place: c.place, Offset: c.log.End, LastEpoch: c.lastEpoch, MaxBytes: PartitionBytes}
+	if c.step == Comparing {
+		f.Offset, f.MaxBytes = c.log.End-1, int32(c.log.Last.Size())
+	}
+	if c.noEpochs {
+		f.LastEpoch = wire.NoEpoch
+	}
+	return f
+}
+
+// Fetched handles the answer to a Fetch that was sent at the given time. deleteRetention is the topic's
+// delete.retention.ms.
+func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.Duration) Effects {
+	switch {
+	case errors.Is(a.Err, wire.OffsetOutOfRange):
+		c.step = Bounding
+		return Effects{}
+	case a.Err != nil:
+		c.step = Locating
+		return Effects{Problem: a.Err}
+	case a.Diverging != nil:
+		return c.differs(min(a.Diverging.EndOffset, c.log.End-1))
+	case a.End < c.log.End:
+		c.step = Bounding
+		return Effects{}
+	case c.step == Comparing:
+		return c.compare(a)
+	}
+	c.compared, c.shortAt, c.sourceStart, c.sourceEnd = c.place.Leader.LeaderEpoch, time.Time{}, a.Start, a.End
+	c.lag.observe(Mark{At: sent, End: a.End})
+	if c.log.Last == nil {
+		c.began = sent
+	}
+	return c.copy(a.Batches, now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
+}
+
+// compare looks for the last local batch in an answer.
+func (c *Cursor) compare(a *Fetched) Effects {
+	for rest := a.Batches; len(rest) > 0; {
+		h, _, after, err := record.Next(rest)
+		switch {
+		case err != nil && !errors.Is(err, record.ErrTruncated):
+			return c.unreadable(err)
+		case len(rest) < record.HeaderBytes, err != nil && h.NextOffset() < c.log.End:
+			return Effects{} // other partitions have filled the answer
+		case h.NextOffset() < c.log.End:
+			rest = after
+			continue
+		case h.BaseOffset >= c.log.End:
+			return c.lastIsGone()
+		case !sameBatch(&h, c.log.Last):
+			return c.differs(c.log.Last.BaseOffset)
+		case !c.ownRecords():
+			c.lastEpoch = h.LeaderEpoch
+		}
+		c.step = Copying
+		break
+	}
+	return Effects{}
+}
+
+// lastIsGone continues after the source has compacted or deleted the last local batch. Only the source can still notice
+// a difference, by the leader epoch in the next fetch.
+func (c *Cursor) lastIsGone() Effects {
+	if !c.shortAt.IsZero() {
+		return c.differs(c.sourceEnd)
+	}
+	c.step = Copying
+	return Effects{}
+}
+
+// copy returns the append for an answer. If the mirror is late, the source may have removed deletions that it has not seen.
+func (c *Cursor) copy(answer []byte, late bool) Effects {
+	r, err := continuation(answer, c.log.End, c.log.LeaderEpoch)
+	switch {
+	case err != nil:
+		return c.unreadable(err)
+	case len(r.batches) == 0:
+		return Effects{}
+	case c.log.Last != nil && r.first < c.log.End:
+		return c.differs(r.first)
+	case c.log.Last != nil && r.thinned && late:
+		return c.stop(false, "the mirror was behind for longer than delete.retention.ms, so the source may have removed tombstones "+
+			"or transaction markers after offset %d: copy the partition again with \"troupe mirror restart\", "+
+			"and raise that setting at the source if a copy takes longer", c.log.End)
+	}
+	effects := Effects{Batches: r.batches, From: c.log.End}
+	last := r.last
+	c.lastEpoch, c.noEpochs, last.LeaderEpoch = last.LeaderEpoch, false, c.log.LeaderEpoch
+	c.log.End, c.log.Last = last.NextOffset(), &last
+	return effects
+}
+
+// Bounded handles the source's offsets, after a fetch has missed them.
+func (c *Cursor) Bounded(b Bounds, now time.Time) Effects {
+	c.step = Locating
+	switch {
+	case b.Err != nil:
+		return Effects{Problem: b.Err}
+	case b.End < c.log.End:
+		if c.compared, c.sourceEnd = wire.NoEpoch, b.End; c.shortAt.IsZero() {
+			c.shortAt = now
+		}
+		if now.Sub(c.shortAt) >= shortPatience {
+			return c.differs(b.End)
+		}
+		return Effects{Problem: fmt.Errorf("the source ends at offset %d, and this cluster at %d", b.End, c.log.End)}
+	case b.Start == c.log.End, b.Start > c.log.End && !c.shortAt.IsZero():
+		c.lastEpoch = wire.NoEpoch
+		return c.lastIsGone()
+	case b.Start > c.log.End && c.ownRecords():
+		return c.stop(true, "the source begins at offset %d, so the records here cannot be compared with it: "+
+			"save what you need, then delete them with \"troupe mirror restart\"", b.Start)
+	case b.Start > c.log.End: // a mere gap could hide the marker of an open transaction
+		c.step = Ended
+		return Effects{Restart: b.Start}
+	}
+	c.noEpochs = !c.noEpochs // Kafka also answers OFFSET_OUT_OF_RANGE for an epoch that it does not know
+	return Effects{Problem: fmt.Errorf("the source has not served offset %d yet", c.log.End)}
+}
+
+func (c *Cursor) differs(at wire.Offset) Effects {
+	cause := "the source has lost records"
+	if c.ownRecords() {
+		cause = "this cluster has records that were not copied before the failover"
+	}
+	return c.stop(true, "%s, at least the offsets %d to %d: keep them with \"troupe mirror promote --force\", "+
+		"or save them and copy the partition again with \"troupe mirror restart\"", cause, max(at, 0), c.log.End-1)
+}
+
+func (c *Cursor) unreadable(err error) Effects {
+	what := "is damaged"
+	switch {
+	case errors.Is(err, record.ErrMagic):
+		what = "has a format from before Kafka 0.11"
+	case errors.Is(err, wire.MessageTooLarge):
+		what = fmt.Sprintf("is larger than %d MiB", wire.LargestBatchBytes>>20)
+	}
+	return c.stop(false, "the source's batch at offset %d %s: begin after it with \"troupe mirror restart --offset\", or use MirrorMaker",
+		c.log.End, what)
+}
+
+func (c *Cursor) stop(differs bool, format string, args ...any) Effects {
+	if c.step = Ended; differs {
+		c.compared = wire.NoEpoch
+	}
+	return Effects{Stop: Stop{Why: fmt.Sprintf(format, args...), Differs: differs}}
+}
+
+// Committed applies the local high watermark, and returns the offset below which the log should have no records.
+func (c *Cursor) Committed(highWatermark wire.Offset) (start wire.Offset) {
+	c.lag.advance(highWatermark)
+	return min(c.sourceStart, highWatermark)
+}
+
+// Describe sets what the cursor knows of the source in a report.
+func (c *Cursor) Describe(p *wire.PulledPartition, now time.Time) {
+	p.SourceEnd, p.Compared = c.sourceEnd, c.compared
+	p.Behind, p.FirstCopy = max(now.Sub(c.lag.reached.since(c.began)), 0), c.lag.reached.At.IsZero()
+}

@@ -1,0 +1,118 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// QuietTime is how long the source must get no records before a planned promotion.
+const QuietTime = 5 * time.Second
+
+// Reached says that the log of a partition was found complete up to an offset, in a local leader epoch.
+type Reached struct {
+	wire.TopicPartition
+	LeaderEpoch wire.LeaderEpoch
+	Mark
+}
+
+// Promotion decides when the holding topics of a mirror are promoted. They are promoted together: an idle topic may belong
+// to an application that still writes others. The zero value is ready to use.
+type Promotion struct {
+	ends       map[wire.TopicPartition]wire.Offset
+	quietSince time.Time
+	busy       string // partition that has grown last
+}
+
+// Check takes a survey with bounds, which was begun at the time "asked", and the progress after it. It returns all
+// partitions of the holding topics if they can be promoted, and otherwise what the promotion waits for.
+func (p *Promotion) Check(m *Mirror, topics []Local, s *Survey, progress Progress, asked, now time.Time) (all []Reached, waiting string) {
+	var reasons []string
+	mirrored := make(map[string]bool, len(topics))
+	for _, t := range topics {
+		if mirrored[t.Name] = true; t.State != wire.MirrorHolding {
+			continue
+		}
+		source, err := s.Find(t.Name, t.SourceID)
+		if err != nil {
+			return nil, fmt.Sprintf("topic %s: %s", t.Name, Text(err))
+		}
+		if len(source.Partitions) != len(t.Partitions) {
+			return nil, fmt.Sprintf("topic %s has %d partitions at the source, and %d here", t.Name, len(source.Partitions), len(t.Partitions))
+		}
+		for i := range t.Partitions {
+			p.observe(t, i, &source.Partitions[i], now)
+			report := progress.Of(t, i)
+			if why := incomplete(&t.Partitions[i], &source.Partitions[i], report); why != "" {
+				reasons = append(reasons, fmt.Sprintf("%s/%d %s", t.Name, i, why))
+				continue
+			}
+			all = append(all, Reached{report.TopicPartition, report.LeaderEpoch, Mark{asked, report.End}})
+		}
+	}
+	missing := slices.IndexFunc(s.Topics, func(t SourceTopic) bool { return m.Selects(t.Name) && !mirrored[t.Name] })
+	switch quiet := asked.Sub(p.quietSince) >= QuietTime; {
+	case m.State == wire.MirrorHolding && missing >= 0:
+		return nil, fmt.Sprintf("topic %s of the source is not mirrored", s.Topics[missing].Name)
+	case !quiet && p.busy != "":
+		return nil, fmt.Sprintf("%s has got records at the source in the last %s: stop its producers", p.busy, QuietTime)
+	case len(reasons) > 0:
+		return nil, reasons[0]
+	case !quiet:
+		return nil, fmt.Sprintf("the source has to get no records for %s", QuietTime)
+	}
+	return all, ""
+}
+
+// observe begins the quiet time again if a partition is new, or has another end at the source.
+func (p *Promotion) observe(t Local, partition int, s *SourcePartition, now time.Time) {
+	tp := wire.TopicPartition{Topic: t.ID, Partition: int32(partition)}
+	end, known := p.ends[tp]
+	switch {
+	case s.Err != nil: // producers may be waiting for this leader
+		p.quietSince = now
+		return
+	case known && end == s.End:
+		return
+	case known:
+		p.busy = fmt.Sprintf("%s/%d", t.Name, partition)
+	case p.ends == nil:
+		p.ends = make(map[wire.TopicPartition]wire.Offset)
+	}
+	p.ends[tp], p.quietSince = s.End, now
+}
+
+// incomplete returns why the committed log of a partition is not known to equal the source's, or "".
+func incomplete(state *Partition, s *SourcePartition, p *wire.PulledPartition) string {
+	switch {
+	case state.Stop.Why != "":
+		return "has stopped"
+	case s.Err != nil:
+		return "has no known end at the source: " + Text(s.Err)
+	case s.LastStable != s.End:
+		return "has an open transaction at the source"
+	case p == nil:
+		return "has no leader here that answers"
+	case p.End != s.End:
+		return fmt.Sprintf("ends at offset %d at the source, and at %d here", s.End, p.End)
+	case !agrees(p, s):
+		return "is not compared with the source yet"
+	}
+	return ""
+}
+
+// Grown returns the number of offsets that the source has got after the planned promotion of a topic.
+func Grown(t Local, s *Survey) (offsets int64) {
+	source, err := s.Find(t.Name, t.SourceID)
+	if err != nil {
+		return 0
+	}
+	for i, p := range source.Partitions {
+		if p.Err == nil {
+			offsets += int64(max(p.End-t.Partition(int32(i)).CaughtUp.End, 0))
+		}
+	}
+	return offsets
+}

@@ -1,0 +1,126 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Local is a topic of this cluster that belongs to a mirror.
+type Local struct {
+	Name string
+	ID   wire.TopicID
+	*Topic
+}
+
+// Progress has the reports of the local leaders, in their present leader epochs.
+type Progress map[wire.TopicPartition]*wire.PulledPartition
+
+// Of returns the report about a partition, or nil.
+func (p Progress) Of(t Local, partition int) *wire.PulledPartition {
+	return p[wire.TopicPartition{Topic: t.ID, Partition: int32(partition)}]
+}
+
+// Round is one copy of the offsets of groups. The steward first reads the offsets, and then the ends of all partitions.
+// It commits the offsets once the local logs have passed these ends. So the position of a group is ahead neither of the
+// records that the group reads, nor of those that it has written.
+type Round struct {
+	ReadAt time.Time // before the offsets were read
+	Groups []Group
+	Survey *Survey // with bounds
+}
+
+// RoundInterval is the time between two rounds. A round waits as long for a partition in its first copy.
+const RoundInterval = 5 * time.Second
+
+// Waiting returns what the round waits for, or "".
+func (r *Round) Waiting(topics []Local, progress Progress, now time.Time) string {
+	for _, t := range topics {
+		source, err := r.Survey.Find(t.Name, t.SourceID)
+		if err != nil || !t.ReadOnly() {
+			continue
+		}
+		for i := range min(len(t.Partitions), len(source.Partitions)) {
+			p, s := progress.Of(t, i), &source.Partitions[i]
+			firstCopy := p == nil && t.Partitions[i].CaughtUp.At.IsZero() || p != nil && p.FirstCopy
+			excused := t.Partitions[i].Stop.Why != "" || firstCopy && now.Sub(r.ReadAt) >= RoundInterval
+			if !excused && (!agrees(p, s) || p.LastStable < s.End) {
+				return fmt.Sprintf("%s/%d has not reached offset %d, or has an open transaction before it", t.Name, i, s.End)
+			}
+		}
+	}
+	return ""
+}
+
+// agrees reports whether a leader has compared its log with the source since the source's last known election.
+func agrees(p *wire.PulledPartition, s *SourcePartition) bool {
+	return p != nil && p.Compared != wire.NoEpoch && p.Compared >= s.Leader.LeaderEpoch
+}
+
+// Check returns an error if the survey lacks an end that the round has to wait for.
+func (r *Round) Check(topics []Local) error {
+	for _, t := range topics {
+		source, err := r.Survey.Find(t.Name, t.SourceID)
+		switch {
+		case !t.ReadOnly() || errors.Is(err, wire.UnknownTopicID):
+			continue
+		case err != nil:
+			return fmt.Errorf("the source does not describe topic %s: %w", t.Name, err)
+		}
+		for i := range source.Partitions {
+			if err := source.Partitions[i].Err; err != nil {
+				return fmt.Errorf("the source does not say where %s/%d ends: %w", t.Name, i, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Commits returns the offsets to commit. It lowers those that are ahead of their records, and leaves out those of logs
+// that may differ from the source.
+func (r *Round) Commits(topics []Local, progress Progress, now time.Time) (commits []Group) {
+	byName := make(map[string]Local, len(topics))
+	for _, t := range topics {
+		byName[t.Name] = t
+	}
+	for _, g := range r.Groups {
+		var offsets []wire.OffsetCommit
+		for _, o := range g.Offsets {
+			t := byName[o.Topic]
+			if limit := r.limit(t, int(o.Partition), progress, now); limit != wire.NoOffset && o.Offset >= 0 {
+				o.TopicID, o.Offset, o.LeaderEpoch = t.ID, min(o.Offset, limit), wire.NoEpoch
+				offsets = append(offsets, o)
+			}
+		}
+		if len(offsets) > 0 {
+			commits = append(commits, Group{ID: g.ID, Offsets: offsets})
+		}
+	}
+	return commits
+}
+
+// TakesOffsets reports whether the mirror copies the offsets of groups for a partition.
+func (t *Topic) TakesOffsets(partition int32, now time.Time) bool {
+	followed := t.ReadOnly() || t.Watched(now)
+	return followed && 0 <= partition && int(partition) < len(t.Partitions) && !t.Partitions[partition].Stop.Differs
+}
+
+// limit returns the highest offset that a group may get for a partition, or NoOffset.
+func (r *Round) limit(t Local, partition int, progress Progress, now time.Time) wire.Offset {
+	if !t.TakesOffsets(int32(partition), now) {
+		return wire.NoOffset
+	}
+	source, err := r.Survey.Find(t.Name, t.SourceID)
+	state, p := &t.Partitions[partition], progress.Of(t, partition)
+	switch {
+	case err != nil || partition >= len(source.Partitions):
+		return wire.NoOffset
+	case !t.ReadOnly():
+		return state.CaughtUp.End // the promotion offset
+	case agrees(p, &source.Partitions[partition]), p != nil && state.Stop.Why != "":
+		return p.LastStable
+	}
+	return wire.NoOffset
+}
