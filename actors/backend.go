@@ -168,24 +168,24 @@ func (b *Broker) AutoCreates() bool { return b.cfg.AutoCreateTopics }
 // AutoCreateTopics creates the topics that a client has named in a request, if auto.create.topics.enable is set. It
 // returns no error for a topic that already exists.
 func (b *Broker) AutoCreateTopics(ctx context.Context, names []string) []wire.CreatedTopic {
-	if !b.cfg.AutoCreateTopics {
-		failed := make([]wire.CreatedTopic, len(names))
-		for i, name := range names {
-			failed[i] = wire.CreatedTopic{Name: name, Err: wire.UnknownTopicOrPartition}
-		}
-		return failed
-	}
-	topics := make([]wire.NewTopic, len(names))
+	created := make([]wire.CreatedTopic, len(names))
+	var topics []wire.NewTopic
+	var places []int
 	for i, name := range names {
-		topics[i] = wire.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
-	}
-	created := b.CreateTopics(ctx, topics, false)
-	for i := range created {
-		if errors.Is(created[i].Err, wire.TopicAlreadyExists) {
-			if t, ok := b.View().Topic(created[i].Name); ok {
-				created[i].Err, created[i].ID, created[i].Partitions = nil, t.ID, t.Partitions
-			}
+		if created[i].Name = name; !b.cfg.AutoCreateTopics {
+			created[i].Err = wire.UnknownTopicOrPartition
+		} else if created[i].Err = b.sys.Image.Load().CheckAutoCreation(name); created[i].Err == nil {
+			topics, places = append(topics, wire.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}), append(places, i)
 		}
+	}
+	if len(topics) == 0 {
+		return created
+	}
+	for i, answer := range b.CreateTopics(ctx, topics, false) {
+		if t, ok := b.View().Topic(answer.Name); ok && errors.Is(answer.Err, wire.TopicAlreadyExists) {
+			answer.Err, answer.ID, answer.Partitions = nil, t.ID, t.Partitions
+		}
+		created[places[i]] = answer
 	}
 	return created
 }

@@ -235,7 +235,7 @@ func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 
 // warnings returns what an operator should know about this broker, although the broker works.
 func (b *Broker) warnings() []string {
-	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings())
+	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings(), b.mirrors.Warnings())
 	if loss := b.lossWarning.Load(); loss != nil {
 		warnings = append(warnings, *loss)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/actors/explainer"
 	"github.com/troupe-mq/troupe/actors/group"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/observer"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/share"
@@ -45,6 +46,7 @@ type Broker struct {
 	balancing   *controller.Balancing
 	backups     *backup.Backups
 	tiers       *tier.Tiers
+	mirrors     *mirror.Mirrors
 	disks       *controller.Disks
 	partitions  *replica.Partitions
 	dirMoves    *replica.DirMoves
@@ -77,6 +79,8 @@ type Config struct {
 	ClusterID        string                    // id of the cluster that this broker creates, or "" if the cluster exists
 	Users            metadata.AlterCredentials // the first users of the cluster that this broker creates
 	ACLs             []wire.ACL                // what these users may do
+	Random           uint64                    // chooses the first producer id of the cluster that this broker creates
+	EncryptedLinks   bool                      // the links to other brokers use TLS
 	Join             bool                      // if the metadata log is empty, this broker copies the log of other brokers
 	Alone            bool                      // no other broker is known, so a damaged metadata log cannot be repaired from another copy
 	AutoCreateTopics bool
@@ -143,6 +147,8 @@ type Dependencies struct {
 	LogLevels   LogLevels // levels of Logger; nil if they cannot be changed
 	// OpenStore opens a store of backups or tiers; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
+	// OpenSource opens the source of a mirror. It may be nil if the cluster gets no mirror.
+	OpenSource mirror.OpenSource
 }
 
 // Start starts the actors. It returns once every partition on this broker can be used, or is known to be unusable.
@@ -238,7 +244,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	b.balancing = controller.NewBalancing(controller.BalancingConfig{
 		Sys: b.sys, Client: b.client, Metrics: metrics.balancer, Sizes: b.sizeReport, MoveLog: b.moveLog,
 	})
-	if err := b.startStores(deps); err != nil {
+	if err := b.startCopiers(deps); err != nil {
 		return nil, err
 	}
 	b.describe(deps)
@@ -248,8 +254,15 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	return b.startBrokerActor(deps, metrics)
 }
 
-// startStores starts the parts that use stores of objects.
-func (b *Broker) startStores(deps Dependencies) (err error) {
+// startCopiers starts the parts that copy records from or to other systems.
+func (b *Broker) startCopiers(deps Dependencies) (err error) {
+	mirrors, err := mirror.Start(mirror.Config{
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Groups: b.groups, Open: deps.OpenSource, Encrypted: b.cfg.EncryptedLinks,
+	})
+	if err != nil {
+		return err
+	}
+	b.mirrors, b.groups.AwaitsOffsets = mirrors, mirrors.AwaitsOffsets
 	b.tiers, err = tier.Start(tier.Config{
 		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Static: b.cfg.Static, OpenStore: deps.OpenStore,
 		Kept: func(ctx context.Context) (func(string) bool, error) { return b.backups.Kept(ctx) }, // no sweep precedes the first image
@@ -270,7 +283,7 @@ func (b *Broker) startBrokerActor(deps Dependencies, metrics *Metrics) (opened <
 	root := &brokerActor{
 		sys: b.sys, links: deps.Links, static: cfg.Static, configured: cfg.Configured, opened: make(chan struct{}),
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
-		balancing: b.balancing, backups: b.backups, tiers: b.tiers, uncleanElections: &b.uncleanElections,
+		balancing: b.balancing, backups: b.backups, tiers: b.tiers, mirrors: b.mirrors, uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
 			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning, Fill: b.backups.Fill,
@@ -336,7 +349,8 @@ func (b *Broker) join(ctx context.Context, opened <-chan struct{}) error {
 // createAndRegister creates the cluster if it does not exist yet, and registers this broker.
 func (b *Broker) createAndRegister(ctx context.Context) error {
 	if b.cfg.ClusterID != "" {
-		if err := b.client.AskForError(ctx, metadata.FoundCluster{ClusterID: b.cfg.ClusterID, Credentials: b.cfg.Users, ACLs: b.cfg.ACLs}); err != nil {
+		found := metadata.FoundCluster{ClusterID: b.cfg.ClusterID, Credentials: b.cfg.Users, ACLs: b.cfg.ACLs, Random: b.cfg.Random}
+		if err := b.client.AskForError(ctx, found); err != nil {
 			return fmt.Errorf("create the cluster with the metadata log in %s: %w", b.dirs[0].Path(), err)
 		}
 	}
@@ -393,6 +407,7 @@ func (b *Broker) stop(ctx context.Context) error {
 	stopped := make(chan struct{})
 	b.backups.Stop()
 	b.tiers.Stop()
+	b.mirrors.Stop()
 	b.membership.Stop()
 	b.client.Stop()
 	b.partitions.StopInquiries()

@@ -8,6 +8,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/backup"
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/group"
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/share"
 	"github.com/troupe-mq/troupe/actors/system"
@@ -23,7 +24,7 @@ import (
 //
 //	controller --ImageApplied--> brokerActor --> Host.Follow     topics and replicas
 //	                                 |-------> System.Image      the image that all parts of this broker read
-//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing, Backups, Tiers
+//	                                 |-------> Groups, Transactions, Shares, Membership, Balancing, Backups, Tiers, Mirrors
 //	                                 '-------> Host.Followed     replies to the requests that changed the metadata
 type brokerActor struct {
 	sys        *system.System
@@ -36,6 +37,7 @@ type brokerActor struct {
 	balancing  *controller.Balancing
 	backups    *backup.Backups
 	tiers      *tier.Tiers
+	mirrors    *mirror.Mirrors
 	groups     *group.Groups
 	host       *replica.Host
 
@@ -95,6 +97,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.balancing.ImageChanged(ctx, before, image, &msg.Delta)
 	b.backups.ImageChanged(before, image, &msg.Delta)
 	b.tiers.ImageChanged(before, image, &delta)
+	b.mirrors.ImageChanged(before, image)
 	if len(delta.Configs) > 0 && b.configured != nil {
 		b.configured(image)
 	}

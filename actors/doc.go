@@ -5,14 +5,15 @@
 //	system <- replica <- observer
 //	group, observer <- explainer
 //	system <- controller
-//	replica, controller <- backup
+//	replica, controller <- tier <- backup
+//	group, controller <- mirror
 //	actors    imports all of them: Broker starts and stops the parts, and has the methods that listeners and links call
 //
 //	broker.go                        Start and Stop of all parts
 //	broker_actor.go                  the broker actor: passes each new metadata image to the parts
 //	backend.go, backend_cluster.go   methods for the listeners; forwarder.go has those for native clients
 //	backend_security.go              methods for ACLs, quotas and the credentials of users
-//	backend_backups.go               methods for backups and restores
+//	backend_backups.go               methods for backups and restores; backend_mirrors.go, for mirrors
 //	backend_unregister.go            the method for Kafka's request UnregisterBroker
 //	broker_links.go                  methods for the links to other brokers
 //	health.go, health_racks.go       whether the cluster is healthy, and why not
@@ -32,6 +33,8 @@
 //	membership                 sends heartbeats and reports of dead brokers to the controller
 //	forward                    handles requests that brokers forward to each other
 //	backups                    starts backups and restores on the controller's broker, also by the schedule
+//	mirrors                    starts the pullers, and on the controller's broker the stewards, of mirrors
+//	mirrors/<id>               the puller: fetches the partitions of one mirror that this broker leads
 //	producer-ids               allocates producer ids
 //	groups/<n>                 coordinates the consumer groups that are stored in partition n of the offsets topic
 //	groups/<n>/group/<id>      coordinates one of these groups

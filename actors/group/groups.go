@@ -29,6 +29,10 @@ type Groups struct {
 	config     atomic.Pointer[group.Config]
 
 	askShareState func(q wire.ShareStateRequest, answered func(*wire.ShareState))
+
+	// AwaitsOffsets reports whether an answer lacks an offset that a mirror is about to copy. It may block. It is set
+	// before the first request, and may be nil.
+	AwaitsOffsets func(context.Context, wire.GroupID, []wire.FetchedOffset) bool
 }
 
 // Config lists what Groups need.
@@ -141,12 +145,22 @@ func (g *Groups) Ask(ctx context.Context, q wire.GroupRequest) (wire.GroupReply,
 		case err != nil:
 			return nil, err
 		default:
-			if described, ok := reply.(*wire.GroupDescription); ok {
-				described.Coordinator = g.sys.Self
-			}
-			return reply, nil
+			return g.complete(ctx, id, reply)
 		}
 	}
+}
+
+// complete adds to a reply what the coordinator actor does not know.
+func (g *Groups) complete(ctx context.Context, id wire.GroupID, reply wire.GroupReply) (wire.GroupReply, error) {
+	switch r := reply.(type) {
+	case *wire.GroupDescription:
+		r.Coordinator = g.sys.Self
+	case *wire.FetchedOffsets:
+		if g.AwaitsOffsets != nil && g.AwaitsOffsets(ctx, id, r.Offsets) {
+			return nil, wire.Errorf(wire.CoordinatorLoadInProgress, "a mirror has not copied the offsets of group %.300q yet", id)
+		}
+	}
+	return reply, nil
 }
 
 // errCoordinatorEnded means that the coordinator actor of a group has ended before it handled a request. Ask then sends

@@ -65,6 +65,8 @@ type coordinated struct {
 	// enlists is the producer whose transaction must include the partition (see Partitions.Enlist). A message with this
 	// field has no batch.
 	enlists *wire.ProducerIdentity
+	// mirroredFrom is the log end that the batches of a mirror continue (see Partitions.AppendMirrored), or nil.
+	mirroredFrom *wire.Offset
 	// If the field "urgent" is set, the message is admitted even if too many bytes are in flight. The field is set for messages without a
 	// batch. It is also set for transaction markers, because consumers wait for them.
 	urgent bool

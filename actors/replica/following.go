@@ -302,7 +302,7 @@ func (r *replicaActor) onProducersRecovered(ctx actor.Context, msg *producersRec
 		return
 	}
 	r.takeProducers(msg.producers)
-	if r.follower == nil { // see yieldsToTier
+	if r.follower == nil { // see yieldsToRestart and yieldsToTier
 		r.behavior.Become(r.waiting)
 	} else {
 		r.behavior.Become(r.following)

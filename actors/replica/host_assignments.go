@@ -35,6 +35,10 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 		a.tier, a.leadership.TierEnd = &head, head.End
 		a.log.Tiered, a.log.TierEnd, a.log.RetentionAge, a.log.RetentionBytes = true, head.End, local.Age, local.Bytes
 	}
+	if a.mirror = image.Mirrored(part.TP.Topic); a.mirror != nil {
+		a.log.Delete = a.log.Delete && !a.mirror.ReadOnly() // until the promotion, the log start follows the source's
+		a.leadership.UncleanEpoch = max(a.leadership.UncleanEpoch, a.mirror.Partition(part.TP.Partition).RestartEpoch)
+	}
 	if image.Unfilled(part.TP.Topic, part.TP.Partition) {
 		restore, fill := image.Restore(), h.Fill
 		a.fill = func(f *Filling) { fill(&restore, f) }

@@ -48,6 +48,10 @@ func (r *replicaActor) leading(ctx actor.Context) {
 		r.failParked(errUnconfirmed, wire.NoHint)
 	case *applyRetention:
 		r.onApplyRetention()
+	case *mirrorStart:
+		r.onMirrorStart(msg)
+	case *orphansTick:
+		r.abortOrphans()
 	case *deleteRecords:
 		r.onDeleteRecords(msg)
 	default:
@@ -63,6 +67,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	r.clearLoss(msg.leadership.ISR)
 	epoch := msg.leadership.LeaderEpoch
 	if r.leader != nil && epoch == r.epoch {
+		r.mirror = msg.mirror
 		begun := r.streams.follow(msg)
 		r.perform(r.leader.Changed(msg.leadership, r.sys.Now()))
 		r.log.KeepDeletions(r.leader.Needed())
@@ -75,10 +80,10 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 		return
 	}
 	r.leave(wire.NoHint)
-	if r.yieldsToTier(msg) {
+	if r.yieldsToRestart(msg) || r.yieldsToTier(msg) {
 		return
 	}
-	r.epoch = epoch
+	r.epoch, r.mirror = epoch, msg.mirror
 	r.log.AcceptStart()
 	var effects replica.Effects
 	r.leader, effects = newLeader(msg.leadership, replica.LogState{
@@ -91,6 +96,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
 	r.publish()
 	r.perform(effects)
+	r.abortOrphans()
 	r.followTier(msg.tier)
 	r.logger.Info("became leader", "leader_epoch", epoch, "leo", r.log.EndOffset(), "hw", r.leader.HighWatermark(), "isr", msg.leadership.ISR)
 	ctx.Send(r.owner, &replicaReady{partition: r.partition.TP.Partition, run: r.run, epoch: epoch})
@@ -102,7 +108,7 @@ func (r *replicaActor) publish() {
 	r.partition.Show(&LeaderView{
 		Log: r.log, LeaderEpoch: r.leader.LeaderEpoch(), OpenTransactions: int32(r.producers.OpenTransactions()),
 		Start: start, HighWatermark: highWatermark, LastStable: r.lastStable(start, highWatermark), CaughtUp: r.leader.CaughtUp(),
-		Lacking: r.leader.Lacking(), successors: r.leader.Successors(),
+		Lacking: r.leader.Lacking(), successors: r.leader.Successors(), mirror: r.mirror,
 	})
 	if len(r.shares) > 0 {
 		r.sharesMoved()
@@ -124,6 +130,9 @@ func (r *replicaActor) onProduce(m *produceMsg) {
 	err := r.admit(m)
 	if m.enlists != nil {
 		r.onEnlist(m, err)
+		return
+	}
+	if err == nil && r.mirror != nil && r.produceMirrored(m) {
 		return
 	}
 	var head record.Header
@@ -290,6 +299,8 @@ func (r *replicaActor) checkDelete(before wire.Offset) (wire.Offset, error) {
 	switch {
 	case !r.serves():
 		return wire.NoOffset, errUnconfirmed
+	case r.mirror.ReadOnly():
+		return wire.NoOffset, r.mirror.Refusal(r.partition.Topic)
 	case !r.log.Config().Delete:
 		return wire.NoOffset, wire.Errorf(wire.PolicyViolation,
 			"topic %s is only compacted: write a record without a value for each key to delete, or add delete to its cleanup.policy", r.partition.Topic)

@@ -6,6 +6,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
@@ -22,6 +23,7 @@ type becomeLeader struct {
 	replicas   []*actor.PID                  // in the order of leadership.Replicas; nil for this replica, and for replicas on unregistered brokers
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
 	tier       *tier.Head                    // nil unless the partition is tiered
+	mirror     *mirror.Topic                 // nil unless the topic is or was mirrored
 }
 
 // becomeFollower makes a replica follow a leader. While there is no leader, becomeFollower.leader is wire.NoBroker, and pid is nil.

@@ -114,7 +114,7 @@ func (ps *Partitions) OffsetForEpoch(q *wire.OffsetForEpoch) wire.OffsetForEpoch
 	if q.LeaderEpoch > view.LeaderEpoch || q.LeaderEpoch < 0 {
 		return wire.OffsetForEpochReply{End: none}
 	}
-	end, err := h.epochEnd(q.LeaderEpoch)
+	end, err := view.epochEnd(h, q.LeaderEpoch)
 	if err != nil {
 		return wire.OffsetForEpochReply{Err: wire.Errorf(wire.KafkaStorageError, "%s", wire.Sentence(err)), End: none}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
@@ -60,6 +61,7 @@ type LeaderView struct {
 	Lacking []wire.BrokerID
 	// successors are the replicas that could be elected instead of this one.
 	successors []replica.Member
+	mirror     *mirror.Topic // nil unless the topic is or was mirrored
 }
 
 func newPartition(topic string, tp wire.TopicPartition, maxBytesInFlight int64, appended *appendCount) *Partition {

@@ -101,7 +101,7 @@ func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 	}
 	h := ps.history(part, view.Log)
 	if f.LastFetchedEpoch != wire.NoEpoch {
-		end, err := h.epochEnd(f.LastFetchedEpoch)
+		end, err := view.epochEnd(h, f.LastFetchedEpoch)
 		if err != nil {
 			fetched.Err = err
 			return fetched
@@ -116,6 +116,7 @@ func (ps *Partitions) fetch(part *Partition, f *wire.Fetch) wire.Fetched {
 		}
 	}
 	switch {
+	case f.FetchOffset > view.HighWatermark && view.mirror.ReadOnly(): // the consumer has read further at the source, and waits
 	case f.FetchOffset < view.Start || f.FetchOffset > view.HighWatermark && f.FetchOffset > view.Log.EndOffset():
 		fetched.Err = wire.OffsetOutOfRange
 	case f.FetchOffset <= view.HighWatermark:
@@ -243,7 +244,7 @@ func (ps *Partitions) fetchFollowed(part *Partition, f *wire.Fetch, view *Follow
 		return failedFetch(wire.NotLeaderOrFollower, view.Leader)
 	case f.FetchOffset > view.HighWatermark && f.FetchOffset > view.Log.EndOffset():
 		fetched.Err = wire.OffsetNotAvailable
-	case f.LastFetchedEpoch != wire.NoEpoch && !agrees(view.Log, f):
+	case f.LastFetchedEpoch != wire.NoEpoch && !ps.agrees(view, f):
 		// The client's last record is not in this log. Only the leader knows whether the record still exists.
 		return failedFetch(wire.NotLeaderOrFollower, view.Leader)
 	default:
@@ -258,10 +259,16 @@ func (ps *Partitions) fetchFollowed(part *Partition, f *wire.Fetch, view *Follow
 	return fetched
 }
 
-// agrees returns whether the client's last record may be in this log.
-func agrees(log *storage.Log, f *wire.Fetch) bool {
-	end := log.EpochEndForConsumer(f.LastFetchedEpoch)
-	return end.LeaderEpoch == f.LastFetchedEpoch && end.EndOffset >= f.FetchOffset
+// agrees returns whether the client's last record may be in a follower's log.
+func (ps *Partitions) agrees(view *FollowerView, f *wire.Fetch) bool {
+	image, present := ps.Sys.Image.Load(), view.Leader.LeaderEpoch
+	epoch, mirrored := image.Mirrored(f.Topic).EpochToLookUp(f.Partition, f.LastFetchedEpoch, present)
+	end := view.Log.EpochEndForConsumer(epoch)
+	if mirrored {
+		state, _ := image.Partition(f.Topic, f.Partition) // an older image may lack the promotion
+		return state.LeaderEpoch == present && end.EndOffset >= f.FetchOffset
+	}
+	return end.LeaderEpoch == epoch && end.EndOffset >= f.FetchOffset
 }
 
 // servesAsFollower returns whether a following replica may serve consumers. This broker must have a lease, and its replica

@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/planted"
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/cluster/share"
 	"github.com/troupe-mq/troupe/storage"
@@ -43,6 +44,7 @@ type replicaActor struct {
 	writing    []byte           // batches of the leader above that offset, while they are being appended
 	unstable   wire.Offset      // start of the oldest transaction that is open, or has its marker above the high watermark
 	refuses    bool             // this follower could not append the last batches from its leader
+	orphans    bool             // this leader could not write the markers of abortOrphans yet
 	epoch      wire.LeaderEpoch // highest epoch in which the replica has led or followed
 	configured *configure       // newest configuration that arrived while the log was being opened
 	next       any              // becomeLeader or becomeFollower that arrived while the log was being opened or truncated
@@ -52,6 +54,7 @@ type replicaActor struct {
 	streams  streams           // while leading
 	proposed *replica.Proposal // last proposed ISR, while leading
 	upstream *actor.PID        // the leader's replica actor, if the replica follows and knows it
+	mirror   *mirror.Topic     // while leading a topic that is or was mirrored
 
 	guards *replica.Guards[*produceMsg] // while leading: batches that wait until they may open a transaction
 	parked replica.Parked[*produceMsg]
@@ -147,7 +150,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		msg.buffer.Release()
 	case *logSynced, *applyRetention, *stopServing, *deadlineTick, *leaderTick, *announceTick,
 		*system.LinkUp, *system.LinkDown, *system.LinkRoom, *producersRecovered,
-		*partitionsAdded, *askAgainTick, *grant, *resetPrepared,
+		*partitionsAdded, *askAgainTick, *grant, *resetPrepared, *mirrorStart, *orphansTick,
 		*wire.Probe, *wire.Truncate, *wire.Position, *wire.Appended: // the present role does not use them
 	default:
 		if !r.refuseShares(msg) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
@@ -75,6 +76,7 @@ type assignment struct {
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
 	log        storage.LogConfig
 	tier       *tier.Head                // nil unless the partition is tiered
+	mirror     *mirror.Topic             // nil unless the topic is or was mirrored
 	condition  metadata.ReplicaCondition // condition of this broker's replica, according to the image
 	superseded bool                      // another replica leads, and this broker's replica is in neither the ISR nor the ELR
 	fill       func(*Filling)            // fills the log from a backup before the replica uses it; nil unless the partition is being restored
@@ -198,7 +200,7 @@ func (t *topicActor) giveRole(ctx actor.Context, s *slot) {
 	case a.awaitsTier():
 	case a.leadership.LeaderEpoch > s.earlierEpoch:
 		s.leadEpoch = max(s.leadEpoch, a.leadership.LeaderEpoch)
-		ctx.Send(s.pid, &becomeLeader{leadership: a.leadership, replicas: a.replicas, throttles: a.throttles, tier: a.tier})
+		ctx.Send(s.pid, &becomeLeader{leadership: a.leadership, replicas: a.replicas, throttles: a.throttles, tier: a.tier, mirror: a.mirror})
 	}
 }
 

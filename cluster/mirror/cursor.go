@@ -151,7 +151,8 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 	if c.log.Last == nil {
 		c.began = sent
 	}
-	return c.copy(a.Batches, now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
+	unknown := c.state.OwnBelow != 0 && c.lag.reached.At.IsZero() // this cluster may have been down for any time
+	return c.copy(a.Batches, unknown || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
 }
 
 // compare looks for the last local batch in an answer.
@@ -200,7 +201,7 @@ func (c *Cursor) copy(answer []byte, late bool) Effects {
 	case c.log.Last != nil && r.first < c.log.End:
 		return c.differs(r.first)
 	case c.log.Last != nil && r.thinned && late:
-		return c.stop(false, "the mirror was behind for longer than delete.retention.ms, so the source may have removed tombstones "+
+		return c.stop(false, "the mirror may have been behind for longer than delete.retention.ms, so the source may have removed tombstones "+
 			"or transaction markers after offset %d: copy the partition again with \"troupe mirror restart\", "+
 			"and raise that setting at the source if a copy takes longer", c.log.End)
 	}

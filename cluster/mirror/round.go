@@ -78,6 +78,23 @@ func (r *Round) Check(topics []Local) error {
 	return nil
 }
 
+// Outdated reports whether a later survey shows that the round may wait for ever: the source has lost a topic or records.
+func (r *Round) Outdated(later *Survey) bool {
+	for _, t := range r.Survey.Topics {
+		now, err := later.Find(t.Name, t.ID)
+		if t.Err == nil && errors.Is(err, wire.UnknownTopicID) {
+			return true
+		}
+		for i := 0; err == nil && i < min(len(t.Partitions), len(now.Partitions)); i++ {
+			was, is := &t.Partitions[i], &now.Partitions[i]
+			if is.Err == nil && (is.End < was.End || is.Leader.LeaderEpoch < was.Leader.LeaderEpoch) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Commits returns the offsets to commit. It lowers those that are ahead of their records, and leaves out those of logs
 // that may differ from the source.
 func (r *Round) Commits(topics []Local, progress Progress, now time.Time) (commits []Group) {

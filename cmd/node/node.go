@@ -249,11 +249,11 @@ func (n *Node) startActors(ctx context.Context) error {
 	identity := *n.identity.Load()
 	cfg := actors.DefaultConfig()
 	cfg.ID, cfg.Incarnation = identity.BrokerID, n.incarnation
-	cfg.Registration = n.registration
+	cfg.Registration, cfg.EncryptedLinks = n.registration, n.clusterTLS != nil
 	cfg.Registration.ID = cfg.ID
 	saved := n.savedBootstrap()
 	if saved.Founding {
-		cfg.ClusterID = identity.ClusterID
+		cfg.ClusterID, cfg.Random = identity.ClusterID, rand.Uint64()
 		cfg.Users, cfg.ACLs = n.founding.Credentials, n.founding.ACLs
 	}
 	cfg.Join = saved.ClusterID != "" && !saved.Founding

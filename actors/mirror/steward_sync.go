@@ -1,0 +1,77 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/mirror"
+)
+
+// syncPartitions is the number of partitions after which a SyncMirror takes no more topics.
+const syncPartitions = 1000
+
+// syncTopics adapts the local topics to a survey with details, and returns the problems. Only topics that need a change
+// reach the controller.
+func (ms *Mirrors) syncTopics(ctx context.Context, m *mirror.Mirror, s *mirror.Survey) (problems []string) {
+	note := func(topic string, err error) {
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("topic %.300s cannot follow the source: %s", topic, mirror.Text(err)))
+		}
+	}
+	var commands []metadata.SyncMirror
+	image, room := ms.Sys.Image.Load(), 0
+	for i := range s.Topics {
+		t, _, err := metadata.NewSourceTopic(&s.Topics[i])
+		var changes bool
+		if err == nil {
+			changes, err = image.WouldSync(m, &t)
+		}
+		if note(s.Topics[i].Name, err); !changes {
+			continue
+		}
+		if room -= len(t.Partitions); room <= 0 {
+			commands = append(commands, metadata.SyncMirror{MirrorVersion: metadata.MirrorVersion{ID: m.ID, Version: m.Version}})
+			room = syncPartitions - len(t.Partitions)
+		}
+		last := &commands[len(commands)-1]
+		last.Topics = append(last.Topics, t)
+	}
+	for _, command := range commands {
+		errs, err := controller.AskFor[[]error](ctx, ms.Controller, command)
+		note(command.Topics[0].Name, err)
+		for i := range min(len(errs), len(command.Topics)) {
+			note(command.Topics[i].Name, errs[i])
+		}
+	}
+	return problems
+}
+
+// copyAccess copies the ACLs and quotas, and returns the problems.
+func (s *steward) copyAccess(ctx context.Context, source Source) []string {
+	if !s.Sys.Image.Load().CopiesAccess(s.mirror) {
+		return nil
+	}
+	command, err := readAccess(ctx, source, s.mirror)
+	if err == nil {
+		command.MirrorVersion = s.version
+		err = s.Controller.AskForError(ctx, command)
+	}
+	if err != nil {
+		return []string{"ACLs or quotas are not copied: " + mirror.Text(err)}
+	}
+	return nil
+}
+
+func readAccess(ctx context.Context, source Source, m *mirror.Mirror) (c metadata.CopyAccess, err error) {
+	if m.ACLs {
+		if c.ACLs, err = source.ACLs(ctx); err != nil {
+			return c, err
+		}
+	}
+	if m.Quotas {
+		c.Quotas, err = source.Quotas(ctx)
+	}
+	return c, err
+}
