@@ -24,7 +24,7 @@ const module = "github.com/troupe-mq/troupe"
 //	          cmd/input              parses text files, addresses and paths from users
 //	layer 2   actors                 assembles a broker out of its actors
 //	          actors/*               actors; only actors and actors/* may import the actor runtime
-//	layer 1   cluster/*              pure rules: values in, effects out; except cluster/gossip, which uses sockets
+//	layer 1   cluster/*              pure rules: values in, effects out; except cluster/gossip and cluster/source, which use sockets
 //	          storage                disk
 //	          wire/*                 sockets
 //	layer 0   wire, wire/record      types of messages and records, and their encoding
@@ -58,6 +58,7 @@ var mayImport = map[string][]string{
 	"storage/chunks":                  {"wire"},
 	"cluster/backup":                  {"wire"},
 	"cluster/mirror":                  {"wire", "wire/record"},
+	"cluster/source":                  {"wire", "cluster/mirror"},
 	"cluster/tier":                    {"wire"},
 	"cluster/replica":                 {"wire"},
 	"cluster/fields":                  {},
@@ -119,7 +120,7 @@ var mayImport = map[string][]string{
 	"cmd/logs":       {},
 	"cmd/node": {
 		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
-		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "actors", "actors/controller", "actors/system",
+		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
