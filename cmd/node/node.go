@@ -279,7 +279,7 @@ func (n *Node) startActors(ctx context.Context) error {
 		Dirs: n.dirs, FS: n.opts.FS, RaftID: identity.RaftID, Links: linkTable{n.links, n}, GossipKeys: n.gossipKeys,
 		Metrics: actors.NewMetrics(n.registry), Memory: n.memory, Clients: &n.activity,
 		Connections: func(q *wire.ListClients) *wire.ClientList { return n.connections.List(q, nil) },
-		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels,
+		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels, OpenSource: openMirrorSource,
 	})
 	endWarnings()
 	if err != nil {

@@ -1,0 +1,16 @@
+package node
+
+import (
+	"github.com/troupe-mq/troupe/actors/mirror"
+	mirrorsource "github.com/troupe-mq/troupe/cluster/source"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// openMirrorSource is a mirror.OpenSource.
+func openMirrorSource(addresses []string, login wire.MirrorLogin) (mirror.Source, error) {
+	client, err := mirrorsource.Open(addresses, login)
+	if err != nil {
+		return nil, err
+	}
+	return client, nil
+}
