@@ -70,6 +70,10 @@ func consumerGroupSamples() map[string]Message {
 			{Appended: moment, Age: 90 * time.Second, LogStartOffset: 3, HighWatermark: 1 << 41, Leader: NoHint},
 			{Err: NotLeaderOrFollower, LogStartOffset: NoOffset, HighWatermark: NoOffset, Leader: LeaderHint{Broker: 2, LeaderEpoch: 5}},
 		}},
+		"copy offsets": &CopyOffsets{
+			Group: "billing", ReadAt: time.UnixMilli(1700000005000), Since: time.UnixMilli(1700000000000), Compare: true,
+			Offsets: []OffsetCommit{{Topic: "orders", TopicID: someTopic, Partition: 1, Offset: 1 << 40, LeaderEpoch: NoEpoch, Metadata: "why"}},
+		},
 	}
 }
 

@@ -109,6 +109,7 @@ func samples() map[string]Message {
 	maps.Copy(all, shareSamples())
 	maps.Copy(all, balanceSamples())
 	maps.Copy(all, backupSamples())
+	maps.Copy(all, mirrorSamples())
 	return all
 }
 

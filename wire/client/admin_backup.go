@@ -62,21 +62,11 @@ func (cl *Client) BackupStatus(ctx context.Context) (*BackupStatus, error) {
 	return reply, nil
 }
 
-// askAboutBackups sends a request to one broker at a time, since each copy of the request would use the store. It
-// retries like askWithRetries, but not while another backup runs. The result "repeated" says whether a broker may have
-// carried out an earlier attempt.
+// askAboutBackups sends a request with askOneAtATime, since each copy of the request would use the store. It does not retry
+// while another backup runs.
 func (cl *Client) askAboutBackups(ctx context.Context, kind wire.Kind, req, reply wire.Message) (repeated bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)
-	defer cancel()
-	addrs, sent := cl.candidates(), false
-	err = cl.retry(ctx, func() error {
-		addr, err := cl.askAddrs(ctx, addrs, wire.KindMetadata, &wire.MetadataRequest{}, new(wire.MetadataReply))
-		addrs = cl.candidatesAfter(addr)
-		if err != nil {
-			return err
-		}
-		repeated, sent = sent, true
-		_, err = cl.askAddrs(ctx, []string{addr}, kind, req, reply)
+	return cl.askOneAtATime(ctx, func(ctx context.Context, addr string) error {
+		_, err := cl.askAddrs(ctx, []string{addr}, kind, req, reply)
 		switch code := wire.Code(err); {
 		case code == wire.ConcurrentTransactions && kind == wire.KindCreateBackup:
 			return ErrBackupRuns
@@ -88,7 +78,6 @@ func (cl *Client) askAboutBackups(ctx context.Context, kind wire.Kind, req, repl
 		}
 		return err
 	})
-	return repeated, err
 }
 
 // BeginBackup begins a backup to the brokers' backup.url, and returns its number for AwaitBackup. If the answer of a

@@ -143,11 +143,11 @@ func TestOnlyOneBrokerVerifiesBackup(t *testing.T) {
 	})
 }
 
-// oldConn changes the kinds for backups in requests to one that no broker knows.
+// oldConn changes the kinds for backups and mirrors in requests to one that no broker knows.
 type oldConn struct{ net.Conn }
 
 func (c oldConn) Write(b []byte) (int, error) {
-	for kind := wire.KindBackupStatus; kind <= wire.KindRestoreBackup; kind++ {
+	for kind := wire.KindBackupStatus; kind <= wire.KindChangeMirror; kind++ {
 		b = bytes.ReplaceAll(b, []byte{0xcc, byte(kind)}, []byte{0xcc, 254}) // msgpack's uint8
 	}
 	return c.Conn.Write(b)

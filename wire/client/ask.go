@@ -119,6 +119,25 @@ func (cl *Client) askOnce(ctx context.Context, kind wire.Kind, req, reply wire.M
 	return c.ask(ctx, kind, req, reply)
 }
 
+// askOneAtATime calls ask with the address of a broker that answers, and after a temporary error with that of the next one.
+// Unlike askWithRetries, it never has two brokers work on the request at the same time. The result "repeated" says
+// whether a broker may have carried out an earlier attempt.
+func (cl *Client) askOneAtATime(ctx context.Context, ask func(ctx context.Context, addr string) error) (repeated bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cl.cfg.RequestTimeout)
+	defer cancel()
+	addrs, sent := cl.candidates(), false
+	err = cl.retry(ctx, func() error {
+		addr, err := cl.askAddrs(ctx, addrs, wire.KindMetadata, &wire.MetadataRequest{}, new(wire.MetadataReply))
+		addrs = cl.candidatesAfter(addr)
+		if err != nil {
+			return err
+		}
+		repeated, sent = sent, true
+		return ask(ctx, addr)
+	})
+	return repeated, err
+}
+
 // anyConn returns a connection to the first broker that can be reached.
 func (cl *Client) anyConn(ctx context.Context) (*conn, error) {
 	var last error

@@ -62,7 +62,7 @@
 //
 //	fetch.go, offsets.go     single fetches and offset queries
 //	admin*.go                topics, configurations, brokers, groups, share groups, transactions, users, ACLs, quotas,
-//	                         backups, connected clients, actors, gossip keys, and explanations of problems
+//	                         backups, mirrors, connected clients, actors, gossip keys, and explanations of problems
 //
 // Errors of brokers wrap a Kafka error code: use errors.Is(err, client.ErrUnknownTopic) and the other errors in errors.go. Every goroutine
 // belongs to a Client, Producer or Consumer, whose Close waits for the goroutine. Callbacks may call the client. But some methods have to

@@ -41,6 +41,10 @@ type Backend interface {
 	VerifyBackup(ctx context.Context, req wire.VerifyBackup) (wire.VerifiedBackup, error)
 	DeleteBackup(ctx context.Context, ref wire.BackupRef) (wire.DeletedBackup, error)
 	RestoreBackup(ctx context.Context, req wire.RestoreBackup) (wire.BegunRestore, error)
+
+	DescribeMirrors(ctx context.Context, req wire.DescribeMirrors) (wire.MirrorList, error)
+	CreateMirror(ctx context.Context, req wire.CreateMirror) (wire.MirrorPlan, error)
+	ChangeMirror(ctx context.Context, req wire.ChangeMirror) error
 }
 
 // Forwarder carries out the requests that only one broker can answer: the leader of a partition, or the coordinator of a group or of a

@@ -3,8 +3,6 @@ package native
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -40,46 +38,4 @@ func (c *call) restoreBackup(ctx context.Context, req *wire.RestoreBackup) wire.
 		err = wire.Errorf(wire.ResourceNotFound, "%s", wire.Sentence(err))
 	}
 	return orFailure(&begun, err)
-}
-
-// arguments describes the arguments of a request for the audit log, whose resource is only "cluster". It returns "" for
-// a malformed request, and for the kinds whose arguments are not in the audit log.
-func arguments(f wire.Frame) string {
-	var parts []string
-	add := func(name, value string) {
-		if value != "" {
-			parts = append(parts, fmt.Sprintf("%s=%.300s", name, value))
-		}
-	}
-	var create wire.CreateBackup
-	var restore wire.RestoreBackup
-	switch {
-	case f.Kind == wire.KindCreateBackup && wire.Parse(f.Body, &create) == nil:
-		add("exclude", strings.Join(create.Exclude, ","))
-		if create.Full {
-			add("full", "true")
-		}
-	case f.Kind == wire.KindDeleteBackup && wire.Parse(f.Body, &restore.BackupRef) == nil,
-		f.Kind == wire.KindRestoreBackup && wire.Parse(f.Body, &restore) == nil:
-		add("url", withoutCredentials(restore.URL))
-		add("backup", restore.ID)
-		add("topic", restore.Topic)
-		add("as", restore.As)
-		names := make([]string, len(restore.Configs))
-		for i, c := range restore.Configs {
-			names[i] = c.Name
-		}
-		add("configs", strings.Join(names, ","))
-	}
-	return strings.Join(parts, " ")
-}
-
-// withoutCredentials removes the parts of a URL into which a person may have put a secret. The broker refuses such a
-// URL, but only after the request is in the audit log.
-func withoutCredentials(url string) string {
-	if at := strings.LastIndexByte(url, '@'); at >= 0 && !strings.HasPrefix(url, "file:///") {
-		url = "..." + url[at:]
-	}
-	url, _, _ = strings.Cut(url, "?")
-	return url
 }

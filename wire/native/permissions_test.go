@@ -129,6 +129,21 @@ func (b *guarded) RestoreBackup(ctx context.Context, q wire.RestoreBackup) (wire
 	return b.Broker.RestoreBackup(ctx, q)
 }
 
+func (b *guarded) DescribeMirrors(ctx context.Context, q wire.DescribeMirrors) (wire.MirrorList, error) {
+	b.note("DescribeMirrors")
+	return b.Broker.DescribeMirrors(ctx, q)
+}
+
+func (b *guarded) CreateMirror(ctx context.Context, q wire.CreateMirror) (wire.MirrorPlan, error) {
+	b.note("CreateMirror")
+	return b.Broker.CreateMirror(ctx, q)
+}
+
+func (b *guarded) ChangeMirror(ctx context.Context, q wire.ChangeMirror) error {
+	b.note("ChangeMirror")
+	return b.Broker.ChangeMirror(ctx, q)
+}
+
 func (b *guarded) FinishUpgrade(ctx context.Context, q wire.FinishUpgrade) (wire.UpgradeProgress, error) {
 	b.note("FinishUpgrade")
 	return b.Broker.FinishUpgrade(ctx, q)
@@ -257,6 +272,10 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindVerifyBackup:  {&wire.VerifyBackup{}, "Describe cluster", nil},
 		wire.KindDeleteBackup:  {&wire.BackupRef{ID: "b"}, "Alter cluster", nil},
 		wire.KindRestoreBackup: {&wire.RestoreBackup{}, "Alter cluster", nil},
+
+		wire.KindDescribeMirrors: {&wire.DescribeMirrors{}, "Describe cluster", nil},
+		wire.KindCreateMirror:    {&wire.CreateMirror{DryRun: true}, "Alter cluster", nil},
+		wire.KindChangeMirror:    {&wire.ChangeMirror{}, "Alter cluster", nil},
 
 		wire.KindDescribeUsers:  {&wire.DescribeUsers{}, "Describe cluster", nil},
 		wire.KindAlterUsers:     {&wire.AlterUsersRequest{}, "Alter cluster", nil},

@@ -115,6 +115,10 @@ var requests = []request{
 	{wire.KindVerifyBackup, "verify_backup", rights.VerifyBackup, asCall((*call).verifyBackup)},
 	{wire.KindDeleteBackup, "delete_backup", rights.DeleteBackup, asCall((*call).deleteBackup)},
 	{wire.KindRestoreBackup, "restore_backup", rights.RestoreBackup, asCall((*call).restoreBackup)},
+
+	{wire.KindDescribeMirrors, "describe_mirrors", rights.DescribeMirrors, asCall((*call).describeMirrors)},
+	{wire.KindCreateMirror, "create_mirror", rights.CreateMirror, asCall((*call).createMirror)},
+	{wire.KindChangeMirror, "change_mirror", rights.ChangeMirror, asCall((*call).changeMirror)},
 }
 
 // unknownRequest stands for all kinds without a row in requests.

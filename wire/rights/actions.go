@@ -165,6 +165,14 @@ var (
 	RestoreBackup   = &Action{Name: "RestoreBackup", Cluster: alter, Logged: always}
 )
 
+// The actions for mirrors. They need no permission on topics or groups: Describe on the cluster also reveals their names
+// through DescribeLogDirs and ListGroups, and a client with Alter on the cluster can give itself any ACL.
+var (
+	DescribeMirrors = &Action{Name: "DescribeMirrors", Cluster: describe}
+	CreateMirror    = &Action{Name: "CreateMirror", Cluster: alter, Logged: always}
+	ChangeMirror    = &Action{Name: "ChangeMirror", Cluster: alter, Logged: always}
+)
+
 // The actions for security.
 var (
 	DescribeACLs         = &Action{Name: "DescribeAcls", Cluster: describe}

@@ -50,6 +50,7 @@ type cluster struct {
 	transactions transactions
 	security     security
 	backups      backups
+	mirrors      []wire.MirrorStatus
 }
 
 type topic struct {
