@@ -36,6 +36,12 @@ const (
 	loginPasswordVariable = "TROUPE_LOGIN_PASSWORD"
 )
 
+// The values of security.protocol and sasl.mechanism that the command line supports.
+var (
+	securityProtocols  = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+	passwordMechanisms = []string{"PLAIN", wire.ScramSHA256.String(), wire.ScramSHA512.String()}
+)
+
 // loginFlags adds the flags for TLS and authentication.
 func loginFlags(set *pflag.FlagSet) {
 	set.String(flagCommandConfig, os.Getenv("TROUPE_COMMAND_CONFIG"), "`file` with the client settings of Kafka's tools (TROUPE_COMMAND_CONFIG)")
@@ -90,7 +96,7 @@ func readLogin(cmd *cobra.Command, std streams) (s secured, err error) {
 		}
 	}
 	protocol := strings.ToUpper(cmp.Or(settings["security.protocol"], "PLAINTEXT"))
-	if !slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol) {
+	if !slices.Contains(securityProtocols, protocol) {
 		return s, usagef("security.protocol=%s: write SSL, SASL_SSL, SASL_PLAINTEXT or PLAINTEXT", protocol)
 	}
 	if ca := value(flagTLSCA); ca != "" {
@@ -133,11 +139,15 @@ func clientTLS(settings map[string]string) (*tls.Config, error) {
 	return source.TLS(), nil
 }
 
+// userAndPassword returns the login in the settings of librdkafka or of the Java client.
+func userAndPassword(settings map[string]string) (user, password string) {
+	jaas := jaasOptions(settings["sasl.jaas.config"])
+	return cmp.Or(settings["sasl.username"], jaas["username"]), cmp.Or(settings["sasl.password"], jaas["password"])
+}
+
 // readPasswordLogin returns the login of a user. The flag --login wins over the user in the settings.
 func readPasswordLogin(ctx context.Context, std streams, user, file string, settings map[string]string) (client.Login, error) {
-	fromFile := jaasOptions(settings["sasl.jaas.config"])
-	named := cmp.Or(settings["sasl.username"], fromFile["username"])
-	password := cmp.Or(settings["sasl.password"], fromFile["password"])
+	named, password := userAndPassword(settings)
 	mechanism := settings["sasl.mechanism"]
 	if user != "" && user != named {
 		named, password = user, ""
@@ -146,7 +156,7 @@ func readPasswordLogin(ctx context.Context, std streams, user, file string, sett
 		}
 	}
 	switch {
-	case mechanism != "" && !slices.Contains([]string{"PLAIN", wire.ScramSHA256.String(), wire.ScramSHA512.String()}, mechanism):
+	case mechanism != "" && !slices.Contains(passwordMechanisms, mechanism):
 		return client.Login{}, usagef("sasl.mechanism=%s: this command supports PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512", mechanism)
 	case named == "":
 		return client.Login{}, usagef("the name of the user is missing: give --%s, or sasl.jaas.config with username and password", flagLogin)

@@ -4,6 +4,7 @@
 //	broker.go                       troupe broker, which runs cmd/node
 //	cluster*.go                     troupe cluster
 //	backup*.go                      troupe backup; backup_place.go reaches backups without a cluster
+//	mirror*.go                      troupe mirror; mirror_source.go reads the client settings of the source
 //	topic*.go                       troupe topic; topic_query.go reads the state of topics
 //	reassign_plan.go                the plan of topic reassign
 //	produce*.go, line_reader.go     troupe produce
@@ -195,7 +196,8 @@ It is one program: the broker, and the tools to use it from a shell.`,
 	root.SetHelpCommandGroupID(groupInspect)
 	version := newVersion()
 	root.AddCommand(
-		withHangups(newBroker(os.Environ())), newCluster(std), newBackup(std), newTopic(std), newProduce(std), newConsume(std),
+		withHangups(newBroker(os.Environ())), newCluster(std), newBackup(std), newMirror(std),
+		newTopic(std), newProduce(std), newConsume(std),
 		newGroup(std), newShareGroup(std), newTransaction(std), newClient(),
 		newUser(std), newACL(std), newQuota(),
 		newTop(std), newExplain(), newDoctor(std), newActors(), newLog(), newChaos(std),

@@ -93,13 +93,19 @@ func TestSecretsAppearInNoOutput(t *testing.T) {
 		b.stop(t, syscall.SIGTERM)
 		h.note([]string{"log as text", "log as JSON"}[i], b.stderr)
 	}
+	h.search()
+}
+
+// search fails the test if an output has a secret.
+func (h *secretHunt) search() {
+	h.Helper()
 	for source, output := range h.outputs {
 		if len(leaks(output, knownSecret)) == 0 {
-			t.Errorf("the search does not find the known secret in the output of %s, so it proves nothing:\n%.3000s", source, output)
+			h.Errorf("the search does not find the known secret in the output of %s, so it proves nothing:\n%.3000s", source, output)
 		}
 		for description, secret := range h.secrets {
 			for _, at := range leaks(output, secret) {
-				t.Errorf("%s has the %s: %q", source, description, at)
+				h.Errorf("%s has the %s: %q", source, description, at)
 			}
 		}
 	}

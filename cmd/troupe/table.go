@@ -201,3 +201,26 @@ func numericColumns(rows [][]string, columns int) []bool {
 	}
 	return numeric
 }
+
+// writeTables writes the tables that have rows, with empty lines between them.
+func writeTables(w io.Writer, tables ...table) error {
+	for i, t := range slices.DeleteFunc(tables, func(t table) bool { return len(t.rows) == 0 }) {
+		if i > 0 {
+			_, _ = fmt.Fprintln(w) // the next write returns the same error
+		}
+		if err := writeTable(w, t.header, t.rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// labelled returns a row with a label for each text that is not empty.
+func labelled(label string, texts ...string) (rows [][]string) {
+	for _, text := range texts {
+		if text != "" {
+			rows = append(rows, []string{label, text})
+		}
+	}
+	return rows
+}

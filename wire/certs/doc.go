@@ -6,6 +6,7 @@
 //	renewal.go     a Source notices that files were replaced, and uses the new certificates
 //	change.go      a Source changes to other stores, when an operator names them at run time
 //	store.go       a store, in any format, -> private key, certificates
+//	export.go      the stores of a client -> PEM, for the brokers of a mirror
 //	pem.go, pkcs8.go, keystore.go    the formats: PEM, encrypted private keys, PKCS #12 and JKS
 //	pkcs12_trust.go    which certificates of a PKCS #12 key store are trusted
 //	name.go        distinguished name of a certificate, as Java prints it
