@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -31,7 +32,7 @@ func everyCommand() []struct {
 		reply   any
 	}
 	return []one{
-		{FoundCluster{ClusterID: "c", Credentials: credentials, ACLs: []wire.ACL{readOrders}}, err},
+		{FoundCluster{ClusterID: "c", Credentials: credentials, ACLs: []wire.ACL{readOrders}, Random: 1 << 63}, err},
 		{RegisterBroker{
 			ID: 3, Incarnation: 1 << 63, Directories: []DirectoryID{"a", "b"}, Host: "h", Port: 9092, ClusterAddress: "h:1",
 			Rack: "r", BootID: "boot", RaftID: 1 << 62, LostDurable: tp, Fenced: true, MetadataVersion: 3, Replaced: []DirectoryID{"c"},
@@ -82,6 +83,14 @@ func everyCommand() []struct {
 		{AdvanceTier{TierLeader{tp[0], 1, 2}, tier.Proposal{Next: someTierHead, Previous: 1, Fork: true}}, err},
 		{TrimTier{TierLeader{tp[0], 1, 2}, 3, 4}, err},
 		{ForgetTiers{[]DroppedTier{{tp[0], 5}}}, nil},
+		{CreateMirror{someMirror.MirrorConfig, someMirror.Login, "source", 1 << 63, true}, err},
+		{ChangeMirror{wire.ChangeMirror{Name: "old", Action: wire.MirrorRestart, Topics: []string{"t"}, Partitions: []int32{1}, Offset: 2, DeleteTopics: true}}, err},
+		{SyncMirror{MirrorVersion{1, 2}, []SourceTopic{{"t", id, []Setting{{"k", "v"}}, []SourcePartition{{3, 4}}}}}, errs},
+		{InterruptMirror{[]Interruption{{tp[0], 1, 2, mirror.Stop{Why: "why", Differs: true}, 3}}}, nil},
+		{MarkMirror{MirrorVersion{1, 2}, []mirror.Reached{{TopicPartition: tp[0], LeaderEpoch: 3, Mark: someMirrored.Partitions[0].CaughtUp}}, true}, err},
+		{CopyAccess{MirrorVersion{1, 2}, []wire.ACL{readOrders}, []wire.QuotaEntry{{
+			Entity: wire.QuotaEntity{{Type: wire.QuotaUser, Name: "alice", Default: true}}, Values: []wire.QuotaValue{{Key: wire.RequestPercentage, Value: 0.5}},
+		}}}, err},
 		{GrowInternalTopics{Factor: 2}, 3},
 		{ReportReplicas{Broker: 1, Incarnation: 2, Replicas: []ReportedReplica{{Topic: id, Partition: 3, LastEpoch: 4, End: 5, LostBelow: 2}}}, err},
 		{ElectReported{Patient: true}, nil},

@@ -39,6 +39,7 @@ func TestMetadataIsEncodedAsInOtherVersions(t *testing.T) {
 	encoded["entries"] = EncodeEntries([]Entry{{Index: 3, Records: []byte("records")}, {Index: 1 << 40}, {Records: bytes.Repeat([]byte("r"), 256)}})
 	encoded["snapshot"] = NewImage().EncodeSnapshot()
 	encoded["snapshot, full"] = fullImage(t).EncodeSnapshot()
+	encoded["snapshot, with a mirror"] = imageWithMirror(t).EncodeSnapshot()
 	golden.Check(t, "testdata/encoded.txt", encoded)
 }
 

@@ -87,6 +87,9 @@ func everyRecord() []Record {
 		}},
 		&TierChanged{PartitionRef{1, 2}, someTierHead},
 		&TiersForgotten{[]DroppedTier{{wire.TopicPartition{Topic: wire.TopicID{1}, Partition: 2}, 3}}},
+		&MirrorChanged{someMirror, true},
+		&TopicMirrored{5, someMirrored},
+		&ProducerIDsSkipped{First: 1 << 50, SharedBelow: 2000},
 		&RestoreChanged{NextProducerID: 1 << 40, Restore: Restore{
 			BeginRestore: someRestore(), Number: 2, Began: someBackup().Time, Ended: someBackup().Time, Failure: "missing",
 			Created: true, first: 3, end: 4, recoveryEpoch: 5,
@@ -284,6 +287,9 @@ func TestRecordThatDoesNotFitTheImageChangesNothing(t *testing.T) {
 		"the deletion of an unknown topic":      &TopicDeleted{Topic: 99},
 		"a second cluster id":                   &ClusterCreated{ClusterID: "x"},
 		"skipped producer ids":                  &ProducerIDsAllocated{First: 5, Count: 5},
+		"a skip to a lower producer id":         &ProducerIDsSkipped{First: -1},
+		"an unknown mirrored topic":             &TopicMirrored{99, someMirrored},
+		"too few mirrored partitions":           &TopicMirrored{number, someMirrored},
 		"a wrong broker epoch":                  &BrokerChanged{Broker: 1, Epoch: 99},
 		"the removal of a broker with replicas": &BrokerRemoved{Broker: replicas[0], Epoch: c.img.broker(replicas[0]).Epoch},
 		"the configuration of an unknown topic": &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: "x"}},
@@ -375,6 +381,7 @@ func FuzzDecodeSnapshot(f *testing.F) {
 	c.do(AllocateProducerIDs{Broker: 1})
 	c.fence(true, 1)
 	f.Add(c.img.EncodeSnapshot())
+	f.Add(imageWithMirror(f).EncodeSnapshot())
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		img, err := DecodeSnapshot(b)

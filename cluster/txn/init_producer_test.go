@@ -249,3 +249,23 @@ func TestAddPartitionsWithNewProducerIDWaitsForMarkersWithOldOne(t *testing.T) {
 	h.expect(call, nil)
 	p.expectState(ongoing)
 }
+
+func TestOnlyStartingProducerLosesIDBelowFirstProducerID(t *testing.T) {
+	h := newHarness(t)
+	p := h.producer("tx", wire.TransactionV2)
+	h.c.spare = append(h.c.spare, 1002)
+	config := h.c.config
+	config.FirstProducerID, h.nextID = 5000, 4998 // the next allocation still comes from the old block
+	h.c.Configure(config)
+	if p.mustInit(p.identity); p.identity != (wire.ProducerIdentity{Producer: 1001, Epoch: 1}) {
+		t.Errorf("identity of a producer that continues = %+v, want the id 1001 with epoch 1", p.identity)
+	}
+	p.mustAdd(partitionsOf("a", 0)...)
+	for epoch := range wire.ProducerEpoch(2) {
+		if got, want := h.producer("tx", wire.TransactionV2).identity, (wire.ProducerIdentity{Producer: 5000, Epoch: epoch}); got != want {
+			t.Errorf("identity of a starting producer = %+v, want %+v", got, want)
+		}
+	}
+	h.expectMarkers("[{a 0}] 1001/2 commit=false")
+	h.expect(p.askInit(p.identity), wire.ProducerFenced)
+}

@@ -1,0 +1,104 @@
+package metadata
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+func TestMirrorFollowsPartitionsSettingsAndEpochs(t *testing.T) {
+	c := newMirroring(t)
+	source := atSource("t", 3)
+	source.Partitions[0].LeaderEpoch, source.Partitions[1].LeaderEpoch = 505, 506
+	// The first two values are defaults here. A change of this cluster's cleanup.policy must not affect the topic.
+	source.Settings = []Setting{{"cleanup.policy", "delete"}, {"compression.type", "producer"}, {"max.message.bytes", "5000"}}
+	for _, want := range []bool{true, false} {
+		would, err := c.img.Local(1, nil).WouldSync(c.old(), &source)
+		c.equal("WouldSync", []any{would, err}, []any{want, nil})
+		c.expect(c.sync(source), "")
+	}
+	c.ignores("survey from before the new partition", c.sync(atSource("t", 2)))
+	c.equal("topic with the source's id", c.img.Mirrored(source.ID), &mirror.Topic{
+		Mirror: 7, MirrorName: "old", SourceID: source.ID, State: wire.MirrorFollowing,
+		Partitions: slices.Repeat([]mirror.Partition{{RestartEpoch: 1005, RestartOffset: 100, Began: c.env.Now}}, 3),
+	})
+	c.equal("epochs", []wire.LeaderEpoch{c.epoch("t", 0), c.epoch("t", 1), c.epoch("t", 2)}, []wire.LeaderEpoch{1005, 1506, 1005})
+	c.equal("settings", c.img.topicByName("t").configs, []Setting{source.Settings[0], source.Settings[2]})
+}
+
+func TestMirrorRefusesOrIgnoresUnfitTopic(t *testing.T) {
+	c := newMirroring(t)
+	c.mustCreate("local", 1, 1)
+	with := func(name string, id wire.TopicID, epoch wire.LeaderEpoch) SyncMirror {
+		return c.sync(SourceTopic{Name: name, ID: id, Partitions: []SourcePartition{{LeaderEpoch: epoch}}})
+	}
+	c.expect(with("v", wire.TopicID{}, 0), "Kafka 2.8")
+	c.expect(with("v", wire.TopicID{1}, mirror.MaxSourceEpoch+1), "leader epoch")
+	c.expect(with("a b", wire.TopicID{1}, 0), "a b")
+	c.expect(with("local", wire.TopicID{1}, 0), "another topic with this name")
+	c.expect(c.sync(atSource("v", 0)), "partition")
+	c.expect(c.sync(atSource("t", 2), atSource("t", 3)), "twice")
+	c.ignores("topic that the source has created again", with("t", wire.TopicID{1}, 5000))
+	c.ignores("topic that is not selected", with("__v", wire.TopicID{1}, 0))
+
+	second := createOld()
+	second.Config.Name, second.Config.Reverse, second.ID = "second", true, 8
+	c.expect(second, "")
+	c.expect(SyncMirror{MirrorVersion{ID: 8}, []SourceTopic{atSource("t", 2)}}, "mirror old has a topic")
+}
+
+func TestMirroredTopicGetsFreshIDIfClusterHasHadThatOfSource(t *testing.T) {
+	c := newMirroring(t)
+	c.do(DeleteTopics{[]wire.TopicRef{{Name: "t"}}})
+	for _, source := range []SourceTopic{atSource("t", 1), atSource("u-with-same-id", 1)} {
+		c.expect(c.sync(source), "")
+		c.equal("id at the source", c.state(source.Name).SourceID, source.ID)
+		c.equal("same id here", c.img.topicByName(source.Name).id == source.ID, false)
+	}
+}
+
+func TestPromotedTopicIsNotMirroredAgain(t *testing.T) {
+	c := newMirroring(t)
+	c.expect(action(wire.MirrorForce, "t"), "")
+	c.ignores("new partition at the source", c.sync(atSource("t", 3)))
+	c.do(DeleteTopics{[]wire.TopicRef{{Name: "t"}}})
+	c.ignores("survey after the deletion", c.sync(atSource("t", 3)))
+}
+
+func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
+	c := newMirroring(t)
+	source, tiered := atSource("v", 3), atSource("w", 1)
+	source.ID, tiered.ID = c.mustCreate("v", 2, 1), c.mustCreate("w", 1, 1, keyTiered, "true")
+	c.expect(c.sync(source), "--reverse")
+	reverse := createOld()
+	reverse.Config.Reverse, reverse.Replace = true, true
+	c.expect(reverse, "")
+	c.expect(c.sync(tiered), "is tiered")
+	c.expect(c.sync(SourceTopic{Name: "v", ID: source.ID, Partitions: source.Partitions[:1]}), "more partitions here")
+	c.expect(c.sync(source), "")
+	c.ignores("repeated survey", c.sync(source))
+	kept := mirror.Partition{OwnBelow: 1005, Began: c.env.Now}
+	c.equal("partitions", c.state("v").Partitions, []mirror.Partition{kept, kept, {RestartEpoch: 1005, RestartOffset: 100, Began: c.env.Now}})
+	c.equal("leader epoch", c.epoch("v", 0), kept.OwnBelow)
+}
+
+func TestSourceTopicOmitsInvalidSettingUnlessItDecidesRetention(t *testing.T) {
+	c := mirroring{&cluster{t: t}}
+	surveyed := &mirror.SourceTopic{
+		Name: "t", Settings: map[string]string{"retention.ms": "5", "compression.type": "brotli", "min.insync.replicas": "2"},
+		Partitions: []mirror.SourcePartition{
+			{Leader: wire.LeaderHint{LeaderEpoch: 3}, Bounds: mirror.Bounds{Start: 4}},
+			{Bounds: mirror.Bounds{Start: 4, Err: wire.NotLeaderOrFollower}},
+		},
+	}
+	got, omitted, _ := NewSourceTopic(surveyed)
+	c.equal("topic", got, SourceTopic{Name: "t", Settings: []Setting{{"retention.ms", "5"}}, Partitions: []SourcePartition{{3, 4}, {}}})
+	c.equal("omitted", omitted, []string{"compression.type=brotli"})
+	surveyed.Settings["cleanup.policy"] = "archive"
+	_, _, err := NewSourceTopic(surveyed)
+	c.equal("unknown cleanup.policy", wire.Code(err), wire.InvalidConfig)
+	_, _, err = NewSourceTopic(&mirror.SourceTopic{SettingsErr: wire.TopicAuthorizationFailed})
+	c.equal("unknown settings", err, wire.TopicAuthorizationFailed)
+}

@@ -1,0 +1,264 @@
+package mirror
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+)
+
+// batch returns a batch of the source with one record for each letter.
+func batch(base wire.Offset, letters string) []byte {
+	var b record.Builder
+	for i := range letters {
+		b.Append(1, nil, []byte{letters[i]}, nil)
+	}
+	encoded := b.Finish(1, 0, wire.Sequence(base))
+	record.SetBaseOffset(encoded, base)
+	record.SetLeaderEpoch(encoded, sourceEpoch)
+	return encoded
+}
+
+// copied returns a batch as the local log has it.
+func copied(base wire.Offset, letters string) []byte {
+	b := batch(base, letters)
+	record.SetLeaderEpoch(b, localEpoch)
+	return b
+}
+
+// emptied returns a batch after compaction has removed its records.
+func emptied(b []byte) []byte {
+	h, _ := record.ParseHeader(b)
+	var w record.Rewriter
+	w.Reset(h, record.NoTimestamp)
+	return w.Finish()
+}
+
+func withByte(b []byte, at int, value byte) []byte {
+	b[at] = value
+	return b
+}
+
+func answer(batches ...[]byte) Fetched { return Fetched{Batches: slices.Concat(batches...), End: 20} }
+
+// logToTen returns a log whose last batch has the offsets 8 and 9.
+func logToTen() Log {
+	last, _ := record.ParseHeader(copied(8, "ab"))
+	return Log{LeaderEpoch: localEpoch, End: 10, Last: &last}
+}
+
+func located(state Partition, log Log) *Cursor {
+	state.Began = start
+	c := NewCursor(Place{Topic: "t", ID: sourceID}, state, log)
+	c.Locate(newScene().survey)
+	return c
+}
+
+// copying returns a cursor that has compared logToTen with the source.
+func copying(state Partition) *Cursor {
+	c := located(state, logToTen())
+	feed(c, answer(batch(8, "ab")), 0)
+	return c
+}
+
+// feed gives a cursor an answer, some time after the start. The topic keeps tombstones for an hour.
+func feed(c *Cursor, a Fetched, after time.Duration) Effects {
+	return c.Fetched(&a, start.Add(after), start.Add(after), time.Hour)
+}
+
+func report(c *Cursor, after time.Duration) (p wire.PulledPartition) {
+	c.Describe(&p, start.Add(after))
+	return p
+}
+
+func TestCursorLocatesOnlyLeaderOfSameTopic(t *testing.T) {
+	for problem, change := range map[string]func(*SourceTopic){
+		"has deleted the topic, or": func(s *SourceTopic) { s.Name = "u" },
+		"created it again":          func(s *SourceTopic) { s.ID = localID },
+		"not ready":                 func(s *SourceTopic) { s.Err = wire.Errorf(wire.LeaderNotAvailable, "not ready") },
+		"not have this partition":   func(s *SourceTopic) { s.Partitions = nil },
+		"no leader":                 func(s *SourceTopic) { s.Partitions[0].Leader.Broker = wire.NoBroker },
+	} {
+		c, s := NewCursor(Place{Topic: "t", ID: sourceID}, Partition{}, logToTen()), newScene().survey
+		change(&s.Topics[0])
+		says(t, "problem", Text(c.Locate(s).Problem), problem)
+		equal(t, problem+": step", c.Step(), Locating)
+	}
+	equal(t, "step of a stopped partition", NewCursor(Place{}, Partition{Stop: Stop{Why: "lost"}}, Log{}).Step(), Ended)
+}
+
+func TestCursorComparesLastBatchBeforeItCopies(t *testing.T) {
+	otherProducer := batch(8, "ab")
+	record.SetProducer(otherProducer, 2, 0, 8)
+	for name, tc := range map[string]struct {
+		answer Fetched
+		step   Step
+		stop   string
+	}{
+		"same batch":             {answer(batch(8, "ab"), batch(10, "c")), Copying, ""},
+		"after an earlier batch": {answer(batch(7, "z"), batch(8, "ab")), Copying, ""},
+		"only its header":        {answer(batch(8, "ab")[:record.HeaderBytes]), Copying, ""},
+		"rewritten":              {answer(emptied(batch(8, "ab"))), Copying, ""},
+		"removed by compaction":  {answer(batch(12, "c")), Copying, ""},
+		"no batch":               {answer(), Comparing, ""},
+		"part of a header":       {answer(batch(8, "ab")[:20]), Comparing, ""},
+		"other records":          {answer(batch(8, "ax")), Ended, "lost records, at least the offsets 8 to 9"},
+		"other offsets":          {answer(emptied(batch(8, "abc"))), Ended, "lost records"},
+		"other producer":         {answer(emptied(otherProducer)), Ended, "lost records"},
+		"epoch ends earlier":     {Fetched{Diverging: &wire.EpochEnd{EndOffset: 4}}, Ended, "offsets 4 to 9"},
+		"shorter source":         {Fetched{End: 9}, Bounding, ""},
+		"out of range":           {Fetched{Err: wire.OffsetOutOfRange}, Bounding, ""},
+		"election":               {Fetched{Err: wire.FencedLeaderEpoch}, Locating, ""},
+	} {
+		c := located(Partition{}, logToTen())
+		equal(t, "offset of the fetch", c.Fetch().Offset, 9)
+		e := feed(c, tc.answer, 0)
+		equal(t, name+": step, bytes, differs", []any{c.Step(), len(e.Batches), e.Stop.Differs}, []any{tc.step, 0, tc.stop != ""})
+		says(t, name+": stop", e.Stop.Why, tc.stop)
+	}
+}
+
+func TestCursorCopiesWholeBatchesWithLocalEpoch(t *testing.T) {
+	for name, tc := range map[string]struct {
+		answer Fetched
+		want   []byte
+		next   wire.Offset
+		stop   string
+	}{
+		"no batch":       {answer(), nil, 10, ""},
+		"gap":            {answer(batch(10, "c"), batch(15, "de")), slices.Concat(copied(10, "c"), copied(15, "de")), 17, ""},
+		"no records":     {answer(emptied(batch(10, "cd"))), emptied(copied(10, "cd")), 12, ""},
+		"partial batch":  {answer(batch(10, "c"), batch(11, "d")[:65]), copied(10, "c"), 11, ""},
+		"known batch":    {answer(batch(8, "ab"), batch(10, "c")), copied(10, "c"), 11, ""},
+		"repeated batch": {answer(batch(10, "c"), batch(10, "c")), copied(10, "c"), 11, ""},
+		"later damage":   {answer(batch(10, "c"), withByte(batch(11, "d"), record.CountAt, 1)), copied(10, "c"), 11, ""},
+		"damage":         {answer(withByte(batch(10, "c"), record.CountAt, 1)), nil, 10, "offset 10 is damaged"},
+		"old format":     {answer(withByte(batch(10, "c"), record.MagicAt, 1)), nil, 10, "before Kafka 0.11"},
+		"overlap":        {answer(batch(9, "bc")), nil, 10, "lost records"},
+	} {
+		c := copying(Partition{})
+		e := feed(c, tc.answer, 0)
+		equal(t, name+": batches", e.Batches, tc.want)
+		equal(t, name+": next fetch", c.Fetch(), Fetch{c.Place(), tc.next, sourceEpoch, PartitionBytes})
+		says(t, name+": stop", e.Stop.Why, tc.stop)
+	}
+}
+
+func TestLateCursorStopsOnlyIfCompactionHasRemovedRecords(t *testing.T) {
+	caughtUp := func(end wire.Offset) *Cursor { return copying(Partition{CaughtUp: Mark{start.Add(time.Hour), end}}) }
+	for name, tc := range map[string]struct {
+		cursor *Cursor
+		batch  []byte
+		stops  bool
+	}{
+		"complete batch":          {copying(Partition{}), batch(10, "c"), false},
+		"gap":                     {copying(Partition{}), batch(11, "c"), true},
+		"rewritten batch":         {copying(Partition{}), emptied(batch(10, "c")), true},
+		"empty log":               {located(Partition{}, Log{}), batch(11, "c"), false},
+		"caught up meanwhile":     {caughtUp(10), batch(11, "c"), false},
+		"log is behind that mark": {caughtUp(11), batch(11, "c"), true},
+	} {
+		e := feed(tc.cursor, answer(tc.batch), time.Hour)
+		got := []bool{strings.Contains(e.Stop.Why, "delete.retention.ms"), e.Batches == nil, e.Stop.Differs}
+		equal(t, name+": stops, appends nothing, differs", got, []bool{tc.stops, tc.stops, false})
+	}
+}
+
+func TestCursorRestartsOnlyIfRetentionHasPassedIt(t *testing.T) {
+	for name, tc := range map[string]struct {
+		bounds  Bounds
+		step    Step
+		restart wire.Offset
+	}{
+		"error":              {Bounds{Start: 11, End: 20, Err: wire.FencedLeaderEpoch}, Locating, 0},
+		"offset is in range": {Bounds{Start: 9, End: 20}, Locating, 0},
+		"start at the end":   {Bounds{Start: 10, End: 20}, Copying, 0},
+		"start has passed":   {Bounds{Start: 11, End: 20}, Ended, 11},
+	} {
+		c := copying(Partition{})
+		e := c.Bounded(tc.bounds, start)
+		equal(t, name+": step, restart, stop", []any{c.Step(), e.Restart, e.Stop}, []any{tc.step, tc.restart, Stop{}})
+	}
+}
+
+func TestCursorStopsIfSourceStaysShorter(t *testing.T) {
+	c := copying(Partition{})
+	short := func(after time.Duration) string { return c.Bounded(Bounds{End: 7}, start.Add(after)).Stop.Why }
+	says(t, "stop at first", short(0), "")
+	c.Locate(newScene().survey)
+	feed(c, answer(batch(8, "ab")), 0)
+	feed(c, answer(), 0)
+	equal(t, "compared epoch after the source has recovered", report(c, 0).Compared, sourceEpoch)
+	for after := time.Minute; after < time.Minute+shortPatience; after += time.Second {
+		says(t, "stop within the patience", short(after), "")
+	}
+	equal(t, "compared epoch", report(c, 0).Compared, wire.NoEpoch)
+	says(t, "stop", short(time.Minute+shortPatience), "offsets 7 to 9")
+}
+
+func TestReverseCursorNeverDiscardsOwnRecords(t *testing.T) {
+	own := Partition{OwnBelow: localEpoch + 1}
+	c := copying(own)
+	equal(t, "epoch in the fetch", c.Fetch().LastEpoch, localEpoch)
+	says(t, "stop", feed(c, Fetched{Diverging: &wire.EpochEnd{EndOffset: 6}}, 0).Stop.Why, "before the failover, at least the offsets 6 to 9")
+	says(t, "stop after retention", copying(own).Bounded(Bounds{Start: 11, End: 20}, start).Stop.Why, "cannot be compared")
+}
+
+func TestRewoundCursorComparesAgain(t *testing.T) {
+	c := copying(Partition{})
+	feed(c, answer(batch(10, "c")), 0)
+	c.Rewind(logToTen())
+	equal(t, "compared epoch", report(c, 0).Compared, wire.NoEpoch)
+	c.Locate(newScene().survey)
+	equal(t, "fetch", c.Fetch(), Fetch{c.Place(), 9, wire.NoEpoch, int32(len(batch(8, "ab")))})
+}
+
+func TestLogStartAndLagFollowHighWatermark(t *testing.T) {
+	c := copying(Partition{})
+	feed(c, Fetched{Start: 9, End: 20}, 10*time.Second)
+	feed(c, Fetched{Start: 9, End: 30}, 20*time.Second)
+	feed(c, Fetched{Start: 9, End: 30}, 30*time.Second)
+	feed(c, Fetched{Start: 9, End: 25}, 40*time.Second) // a new leader
+	for _, tc := range []struct {
+		committed, start wire.Offset
+		behind           time.Duration
+	}{{8, 8, time.Minute}, {19, 9, time.Minute}, {20, 9, 50 * time.Second}, {29, 9, 50 * time.Second}, {30, 9, 30 * time.Second}} {
+		equal(t, "log start", c.Committed(tc.committed), tc.start)
+		p := report(c, time.Minute)
+		equal(t, "behind, first copy", []any{p.Behind, p.FirstCopy}, []any{tc.behind, tc.committed < 20})
+	}
+	for i := range 50_000 {
+		feed(c, Fetched{End: wire.Offset(40 + i)}, time.Duration(40+i)*time.Second)
+	}
+	equal(t, "marks of a log that stays behind", len(c.lag.ahead), maxMarks)
+}
+
+// Whatever the source answers, a cursor appends only whole batches of that answer, which continue the log.
+func FuzzCursorFetched(f *testing.F) {
+	for _, compared := range []bool{false, true} {
+		f.Add(slices.Concat(batch(8, "ab"), batch(10, "c"), emptied(batch(15, "de")), batch(17, "f")[:65]), compared)
+		f.Add(withByte(batch(10, "c"), record.MagicAt, 1), compared)
+	}
+	f.Fuzz(func(t *testing.T, batches []byte, compared bool) {
+		c := located(Partition{}, logToTen())
+		if compared {
+			c = copying(Partition{})
+		}
+		e, end := feed(c, answer(batches), 0), wire.Offset(10)
+		if len(e.Batches) > 0 && (!compared || e.From != end || e.Stop.Why != "") {
+			t.Fatalf("effects = %+v, want batches only at offset 10 of a compared log", e)
+		}
+		for rest := e.Batches; len(rest) > 0; {
+			h, b, after, err := record.Next(rest)
+			if err != nil || h.Consistent() != nil || h.BaseOffset < end || h.LeaderEpoch != localEpoch || !bytes.Contains(batches, b[record.MagicAt:]) {
+				t.Fatalf("batch after offset %d = %+v, %v; want one of the answer, with the local epoch", end, h, err)
+			}
+			end, rest = h.NextOffset(), after
+		}
+		equal(t, "log end", c.log.End, end)
+	})
+}

@@ -1,0 +1,72 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// check passes a survey that was begun some time after the start, and has taken a second.
+func (s *scene) check(p *Promotion, after time.Duration) ([]Reached, string) {
+	return p.Check(s.mirror, s.topics, s.survey, s.progress, start.Add(after), start.Add(after+time.Second))
+}
+
+func TestPromotionWaitsUntilEverythingIsCopied(t *testing.T) {
+	for waiting, change := range map[string]func(*scene){
+		"":                           func(s *scene) { s.addTopic(); s.mirror.State = wire.MirrorFollowing },
+		"u of the source is not":     (*scene).addTopic,
+		"2 partitions at the source": (*scene).addPartition,
+		"created it again":           func(s *scene) { s.survey.Topics[0].ID = localID },
+		"has stopped":                func(s *scene) { s.state.Stop.Why = "lost" },
+		"no known end":               func(s *scene) { s.source.Err = wire.OffsetNotAvailable },
+		"open transaction":           func(s *scene) { s.source.LastStable = 19 },
+		"no leader here":             func(s *scene) { s.progress = nil },
+		"and at 19 here":             func(s *scene) { s.report.End = 19 },
+		"and at 21 here":             func(s *scene) { s.report.End = 21 },
+		"not compared":               func(s *scene) { s.source.Leader.LeaderEpoch++ },
+	} {
+		s, p := newScene(), new(Promotion)
+		s.check(p, 0)
+		change(s)
+		var want []Reached
+		if waiting == "" {
+			want = []Reached{{s.report.TopicPartition, localEpoch, Mark{start.Add(time.Minute), 20}}}
+		}
+		got, why := s.check(p, time.Minute)
+		says(t, "waiting", why, waiting)
+		equal(t, waiting+": partitions", got, want)
+	}
+}
+
+func TestPromotionWaitsForQuietSource(t *testing.T) {
+	s, p := newScene(), new(Promotion)
+	for _, tc := range []struct {
+		second  int
+		end     wire.Offset
+		err     error
+		waiting string
+	}{
+		{0, 20, nil, "no records for 5s"},
+		{5, 20, nil, "no records for 5s"},
+		{6, 20, nil, ""},
+		{7, 20, wire.LeaderNotAvailable, "no known end"},
+		{12, 20, nil, "no records for 5s"},
+		{13, 21, nil, "t/0 has got records"},
+		{18, 21, nil, "t/0 has got records"},
+		{19, 21, nil, ""},
+	} {
+		s.source.Bounds, s.report.End = Bounds{LastStable: tc.end, End: tc.end, Err: tc.err}, tc.end
+		after := time.Duration(tc.second) * time.Second
+		_, why := s.check(p, after)
+		says(t, "waiting after "+after.String(), why, tc.waiting)
+	}
+}
+
+func TestGrownCountsOffsetsAfterPromotion(t *testing.T) {
+	s := newScene()
+	equal(t, "growth from 12 to 20", Grown(s.topics[0], s.survey), 8)
+	s.addPartition()
+	equal(t, "growth with a new partition", Grown(s.topics[0], s.survey), 28)
+	equal(t, "growth of a deleted topic", Grown(s.topics[0], &Survey{}), 0)
+}
