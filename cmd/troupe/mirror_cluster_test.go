@@ -23,7 +23,6 @@ func (b *securityBed) awaitMirror(code int, want string) {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		got := inProcess(b.t, "", "mirror", "status", b.bootstrap)
 		if got.code == code && strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
-			b.t.Logf("status:\n%s", got.out)
 			return
 		}
 		if time.Now().After(deadline) {
@@ -83,14 +82,14 @@ func TestOldClusterReturnsAfterFailoverToStandby(t *testing.T) {
 	primary.must("never copied\n", "produce", "orders")
 	first.stop(t, syscall.SIGTERM)
 
-	t.Log(standby.must("", "mirror", "promote", "primary", "--force", "--yes"))
+	standby.must("", "mirror", "promote", "primary", "--force", "--yes")
 	standby.must("c\nd\n", "produce", "clicks")
 	standby.must("c\nd\n", "produce", "orders")
 	standby.must("", "mirror", "delete", "primary")
 
 	primary.bootstrap = "--bootstrap=" + startBroker(t, dir).ready["kafka"]
 	primary.expect(exitUsage, "", ": clicks, orders.", "", "mirror", "create", "back", standby.asSource(), "--reverse")
-	t.Log(primary.must("", "mirror", "create", "back", standby.asSource(), "--reverse", "--yes"))
+	primary.must("", "mirror", "create", "back", standby.asSource(), "--reverse", "--yes")
 	primary.awaitMirror(exitFailed, "stopped orders/0: this cluster has records that were not copied before the failover, at least the offsets 2 to 2")
 	primary.expect(exitDone, "never copied\n", "", "", "consume", "orders", "--partition=0", "--offset=2", "--exit-at-end")
 	primary.expect(exitDone, "DELETE\norders 0 0 to 2\nrestarted 1 partition", "", "", "mirror", "restart", "back", "--yes")
@@ -170,6 +169,5 @@ sasl.jaas.config=x required username="mirror" password="`+password+`";`)
 	}); err != nil || !stored {
 		t.Errorf("a dumped file has the password: %t, %v; want true, or the search proves nothing", stored, err)
 	}
-	t.Log(h.outputs["command line"])
 	h.search()
 }
