@@ -69,7 +69,7 @@ func (l *loader) objectToDirectories(dirs []string) {
 		for _, other := range others {
 			if _, err := os.Stat(filepath.Join(other, kafkaIdentityFile)); err == nil && l.brokerData(dir) == nil {
 				l.refuse(KeyData, other+" has the data of Apache Kafka ("+kafkaIdentityFile+"), which Troupe cannot read",
-					"use an empty directory or volume, and copy the topics from a running Kafka with MirrorMaker")
+					"use an empty directory or volume, and copy the topics from a running Kafka with \"troupe mirror create\"")
 			}
 		}
 		if l.root == "" {
