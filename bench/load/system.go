@@ -123,10 +123,10 @@ func (b builds) troupeStarter(brokers int, durable bool, flags ...string) starte
 }
 
 // kafkaStarter returns a function that starts Apache Kafka. If durable is set, all topics are synced before each acknowledgement,
-// also the internal ones.
-func (b builds) kafkaStarter(brokers int, durable bool) starter {
+// also the internal ones. Further settings have the form KEY=VALUE.
+func (b builds) kafkaStarter(brokers int, durable bool, more ...string) starter {
 	// With Kafka's defaults, deleteTopics would have to wait for a minute.
-	settings := []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}
+	settings := append([]string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}, more...)
 	if durable {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}

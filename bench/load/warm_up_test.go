@@ -31,7 +31,7 @@ func TestWarmUpEndsWhenCPUTimeHasStoppedFalling(t *testing.T) {
 func TestEveryComparisonWithKafkaWarmsUpBothSystems(t *testing.T) {
 	var none builds
 	for _, c := range slices.Concat(
-		kafkaComparisons(none), kafkaTransactionComparisons(none), sharesComparisons(none), mirrorComparisons(none, ""),
+		kafkaComparisons(none), kafkaTransactionComparisons(none), sharesComparisons(none), mirrorMakerComparisons(none, ""),
 		streamsComparisons(none, kafkastreams.Java{}),
 	) {
 		if !strings.HasPrefix(c.base.name, "Kafka") || c.base.leastWarmUp == 0 || c.tests[0].leastWarmUp == 0 {

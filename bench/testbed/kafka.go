@@ -27,8 +27,15 @@ func BuildKafka(ctx context.Context) (Kafka, error) {
 	if err != nil {
 		return Kafka{}, err
 	}
-	return KafkaIn(java, "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15")
+	return KafkaIn(java, KafkaJVM("1G", "1G")...)
+}
+
+// KafkaJVM returns the options that Kafka's scripts give to the JVM, with the first and the largest size of the heap.
+func KafkaJVM(firstHeap, largestHeap string) []string {
+	return []string{
+		"-Xms" + firstHeap, "-Xmx" + largestHeap, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15",
+	}
 }
 
 // KafkaIn returns the installation in a directory that BuildJava has returned.

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,8 +29,9 @@ func Build(ctx context.Context) (string, error) {
 }
 
 // StartMirrorMaker starts MirrorMaker 2 with a properties file that it writes to the directory work. The internal topics of MirrorMaker and the
-// copied topics get the given number of replicas. -1 stands for the default of the brokers.
-func StartMirrorMaker(jars, work string, replicas int, settings string) (*testbed.Program, error) {
+// copied topics get the given number of replicas. -1 stands for the default of the brokers. Without options for the JVM,
+// MirrorMaker starts quickly, but does not reach its full speed.
+func StartMirrorMaker(jars, work string, replicas int, settings string, jvm ...string) (*testbed.Program, error) {
 	for _, topics := range []string{
 		"", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.",
 		"config.storage.", "offset.storage.", "status.storage.",
@@ -44,14 +46,20 @@ func StartMirrorMaker(jars, work string, replicas int, settings string) (*testbe
 	if err := errors.Join(err, file.Close()); err != nil {
 		return nil, err
 	}
-	return testbed.StartProgram(Java(jars, MirrorMaker, file.Name()))
+	return testbed.StartProgram(javaWith(jvm, jars, MirrorMaker, file.Name()))
 }
 
 // Java returns a command that runs a class of the jars in a directory. The caller must end the process of this command.
 func Java(jars, class string, args ...string) *exec.Cmd {
-	return exec.CommandContext(context.Background(), "java", append([]string{
-		"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(jars, "*"), class,
-	}, args...)...)
+	return javaWith(nil, jars, class, args...)
+}
+
+func javaWith(jvm []string, jars, class string, args ...string) *exec.Cmd {
+	if len(jvm) == 0 {
+		jvm = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
+	}
+	program := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", filepath.Join(jars, "*"), class}
+	return exec.CommandContext(context.Background(), "java", slices.Concat(jvm, program, args)...)
 }
 
 // Worker is a worker of Kafka Connect.

@@ -14,20 +14,20 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed/kafkaconnect"
 )
 
-// mirrorScenario measures how fast MirrorMaker 2 copies a topic from Apache Kafka to Troupe, and from Troupe to Apache Kafka. It
+// mirrorMakerScenario measures how fast MirrorMaker 2 copies a topic from Apache Kafka to Troupe, and from Troupe to Apache Kafka. It
 // compares both directions with a copy between two clusters of Apache Kafka.
-func mirrorScenario() scenario {
+func mirrorMakerScenario() scenario {
 	return comparisonScenario(scenario{
-		name: "mirror", short: "Copy a topic with MirrorMaker 2 into and out of Troupe and Apache Kafka",
+		name: "mirrormaker", short: "Copy a topic with MirrorMaker 2 into and out of Troupe and Apache Kafka",
 		long:    "MirrorMaker 2 and Apache Kafka come from Maven Central. The scenario needs Java 17 and Maven.",
-		example: "mirror --only into",
+		example: "mirrormaker --only into",
 	}, 3, func(ctx context.Context, b *bench) ([]comparison, error) {
 		built, err := b.buildWithKafka(ctx)
 		if err != nil {
 			return nil, err
 		}
 		jars, err := kafkaconnect.Build(ctx)
-		return mirrorComparisons(built, jars), err
+		return mirrorMakerComparisons(built, jars), err
 	})
 }
 
@@ -36,23 +36,23 @@ var (
 	copyCPU  = quantity{"broker CPU per MB copied, µs", false}
 )
 
-func mirrorComparisons(built builds, jars string) (all []comparison) {
+func mirrorMakerComparisons(built builds, jars string) (all []comparison) {
 	load := largeBatches(1000, 4)
 	load.idempotent = true
-	add := func(name string, durable bool, m mirror) {
+	add := func(name string, durable bool, m makerCopy) {
 		m.jars, m.work, m.startOther = jars, built.work, built.kafkaStarter(1, durable)
 		all = append(all, built.besideKafka(comparison{
 			name: name, load: load, measure: m.sample, quantities: []quantity{copyRate, copyCPU},
 		}, franz{}, 1, durable))
 	}
-	add("into, page cache", false, mirror{into: true})
-	add("into, group fsync", true, mirror{into: true}) // one fsync for many batches
-	add("out of", false, mirror{})
+	add("into, page cache", false, makerCopy{into: true})
+	add("into, group fsync", true, makerCopy{into: true}) // one fsync for many batches
+	add("out of", false, makerCopy{})
 	return all
 }
 
-// mirror copies a topic with MirrorMaker 2 between the measured system and another one.
-type mirror struct {
+// makerCopy copies a topic with MirrorMaker 2 between the measured system and another one.
+type makerCopy struct {
 	into       bool // whether the measured system is the target, and not the source
 	startOther starter
 	jars, work string
@@ -60,7 +60,7 @@ type mirror struct {
 
 // sample fills a topic and copies it. The measurement begins with the first record in the target, so it leaves out the start of
 // MirrorMaker.
-func (m mirror) sample(ctx context.Context, c client, s *system, w workload) (sample, error) {
+func (m makerCopy) sample(ctx context.Context, c client, s *system, w workload) (sample, error) {
 	other, err := m.startOther(ctx)
 	if err != nil {
 		return sample{}, err
@@ -96,7 +96,7 @@ func (m mirror) sample(ctx context.Context, c client, s *system, w workload) (sa
 	return sample{map[quantity]float64{copyRate: copied.perSecond(), copyCPU: copied.cpuPerMB()}, cost.Disturbance()}, err
 }
 
-func (m mirror) start(from, to *system, topic string) (*testbed.Program, error) {
+func (m makerCopy) start(from, to *system, topic string) (*testbed.Program, error) {
 	return kafkaconnect.StartMirrorMaker(m.jars, m.work, 1, fmt.Sprintf(`clusters = from, to
 from.bootstrap.servers = %s
 to.bootstrap.servers = %s
@@ -109,7 +109,7 @@ emit.heartbeats.enabled = false
 
 // awaitRecords waits until a topic has at least the given number of records, and returns how many it has.
 func awaitRecords(ctx context.Context, maker *testbed.Program, s *system, topic string, records int64) (int64, error) {
-	client, err := s.dial()
+	client, err := s.dial(kgo.MetadataMinAge(50 * time.Millisecond)) // the topic may not exist yet
 	if err != nil {
 		return 0, err
 	}
