@@ -109,6 +109,48 @@ groups:
           summary: Records of topic {{ $labels.topic }} have waited {{ $value | humanizeDuration }} for their upload.
           description: They stay on the disks, which can fill up. "troupe topic describe" shows the partitions, and "troupe explain partition" the cause.
 
+      # The rules for mirrors raise one alert for each mirror, since a fault of the source can affect thousands of topics.
+      - alert: TroupeMirrorStopped
+        expr: sum by (mirror) (troupe_mirror_stopped_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Mirror {{ $labels.mirror }} has stopped copying {{ $value }} partitions.
+          description: '"troupe mirror status" shows the cause, and what to do.'
+
+      - alert: TroupeMirrorHasProblems
+        expr: max by (mirror) (troupe_mirror_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Mirror {{ $labels.mirror }} has {{ $value }} problems.
+          description: '"troupe mirror status" lists them. Topics or offsets may be missing here, or producers may still write to the source after a promotion.'
+
+      # The lag in seconds also grows while the source does not answer. A first copy may take any time while its lag in records falls.
+      - alert: TroupeMirrorLags
+        expr: >-
+          max by (mirror) (
+            troupe_mirror_lag_seconds unless (troupe_mirror_first_copy_partitions > 0 and delta(troupe_mirror_lag_records[5m]) < 0)
+          ) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source.
+          description: A failover would lose the records of that time. "troupe mirror status" shows whether the mirror is paused, slow, or gets no answer.
+
+      # The function increase would miss what is skipped before the first scrape of a new topic or a new controller.
+      - alert: TroupeMirrorSkippedRecords
+        expr: >-
+          count by (mirror) (
+            max by (mirror, topic) (troupe_mirror_skipped_records_total) > 0
+            unless max by (mirror, topic) (troupe_mirror_skipped_records_total)
+              == max by (mirror, topic) (last_over_time(troupe_mirror_skipped_records_total[1h] offset 1h))
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: Mirror {{ $labels.mirror }} has skipped records of {{ $value }} topics in the last hour.
+          description: The source has deleted them before they were copied. "troupe mirror status" shows the topics. Raise their retention at the source.
+
       - alert: TroupeCertificateExpires
         expr: troupe_certificate_expiry_timestamp_seconds - time() < 604800
         labels: {severity: warning}

@@ -14,6 +14,10 @@ func TestAlertForUploadsFiresOnlyForLastingLag(t *testing.T) {
 	testRules(t, "testdata/tier_alerts.yml")
 }
 
+func TestAlertsForMirrorsFireOnlyWithTheirFaults(t *testing.T) {
+	testRules(t, "testdata/mirror_alerts.yml")
+}
+
 func testRules(t *testing.T, file string) {
 	t.Helper()
 	promtool, err := exec.LookPath("promtool")

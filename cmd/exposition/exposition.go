@@ -42,6 +42,7 @@ type Config struct {
 	// Figures returns nil before the broker serves clients.
 	Figures func(context.Context) *wire.Figures
 	Backups func() wire.BackupStatus // is called only if Figures are those of the controller
+	Mirrors func() wire.MirrorList   // likewise
 	Version string
 	Memory  int64 // limit of the memory of the process, in bytes
 	Now     func() time.Time
@@ -74,6 +75,7 @@ type data struct {
 
 	own     families
 	backups wire.BackupStatus // only at the controller
+	mirrors wire.MirrorList   // only at the controller
 	version string
 	memory  int64
 	uptime  time.Duration
@@ -124,7 +126,7 @@ func (s *scraper) collect(ctx context.Context) (*data, error) {
 		d.Figures = &wire.Figures{Broker: wire.NoBroker}
 	}
 	if d.Controller {
-		d.backups = s.Backups()
+		d.backups, d.mirrors = s.Backups(), s.Mirrors()
 	}
 	for i := range d.Partitions {
 		d.ofLeader = append(d.ofLeader, labels("topic", d.Partitions[i].Topic, "partition", number(d.Partitions[i].Partition)))

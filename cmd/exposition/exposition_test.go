@@ -56,7 +56,7 @@ func scrape(t *testing.T, figures *wire.Figures) map[string]*dto.MetricFamily {
 	t.Helper()
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	pages := Pages(Config{Registry: registry, Figures: func(context.Context) *wire.Figures { return figures }, Backups: sampleBackups, Version: "v1", Now: time.Now})
+	pages := Pages(Config{Registry: registry, Figures: func(context.Context) *wire.Figures { return figures }, Backups: sampleBackups, Mirrors: sampleMirrors, Version: "v1", Now: time.Now})
 	all := make(map[string]*dto.MetricFamily)
 	for path, page := range pages {
 		answer := httptest.NewRecorder()
@@ -133,7 +133,7 @@ func TestStartingBrokerShowsOnlyProcessMetrics(t *testing.T) {
 
 func TestMetricsAreUncompressedWithoutAcceptEncoding(t *testing.T) {
 	answer := httptest.NewRecorder()
-	pages := Pages(Config{Registry: prometheus.NewRegistry(), Figures: func(context.Context) *wire.Figures { return sample() }, Backups: sampleBackups, Now: time.Now})
+	pages := Pages(Config{Registry: prometheus.NewRegistry(), Figures: func(context.Context) *wire.Figures { return sample() }, Backups: sampleBackups, Mirrors: sampleMirrors, Now: time.Now})
 	pages["/metrics"].ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if text, _ := io.ReadAll(answer.Body); !strings.Contains(string(text), "\nkafka_brokers 1\n") {
 		t.Errorf("page for a client without compression = %.200q, want a text with kafka_brokers", text)

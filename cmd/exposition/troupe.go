@@ -44,6 +44,7 @@ func (p *page) troupe(d *data) {
 		p.one("troupe_cluster_brokers_fenced", "Registered brokers that do not serve clients; only at the controller.", float64(len(d.Brokers)-d.working()))
 		p.one("troupe_cluster_partitions_offline", "Partitions of the cluster that clients cannot use; only at the controller.", float64(d.Offline))
 		p.backups(&d.backups)
+		p.mirrors(d.mirrors.Mirrors)
 	}
 	p.disks(d)
 	p.tiers(d)

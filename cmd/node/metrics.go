@@ -18,6 +18,7 @@ func (n *Node) metricPages() map[string]http.Handler {
 	return exposition.Pages(exposition.Config{
 		Registry: n.registry, Version: n.opts.Version, Memory: n.opts.Memory, Now: n.opts.Now,
 		Backups: source{n}.Backups,
+		Mirrors: func() wire.MirrorList { return n.broker.KnownMirrors() },
 		Figures: func(ctx context.Context) *wire.Figures {
 			if !n.serving.Load() {
 				return nil

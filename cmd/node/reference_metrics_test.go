@@ -37,7 +37,7 @@ func TestMetricsPageMatchesCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = n.Stop(t.Context()) }()
-	pages := exposition.Pages(exposition.Config{Registry: n.registry, Figures: figuresOfEveryKind, Backups: source{n}.Backups, Now: time.Now})
+	pages := exposition.Pages(exposition.Config{Registry: n.registry, Figures: figuresOfEveryKind, Backups: source{n}.Backups, Mirrors: oneMirror, Now: time.Now})
 	metrics := make(map[string]map[string]*dto.MetricFamily) // by path and name
 	for path, page := range pages {
 		metrics[path] = scrapeFamilies(t, page)
@@ -79,6 +79,10 @@ func figuresOfEveryKind(context.Context) *wire.Figures {
 			{Group: "workers", Shared: []wire.SharedPartition{{Topic: "orders"}}},
 		},
 	}
+}
+
+func oneMirror() wire.MirrorList {
+	return wire.MirrorList{Mirrors: []wire.MirrorStatus{{Mirrored: []wire.MirroredTopic{{Name: "orders"}}}}}
 }
 
 func scrapeFamilies(t *testing.T, page http.Handler) map[string]*dto.MetricFamily {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 )
@@ -156,6 +157,32 @@ func (s source) Backups() wire.BackupStatus {
 		return wire.BackupStatus{}
 	}
 	return s.n.broker.KnownBackups()
+}
+
+func (s source) MirrorNames() (names []string) {
+	if img, ok := s.View().(*metadata.Local); ok {
+		for _, m := range img.Mirrors() {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func (s source) MirrorOf(name string) string {
+	if img, ok := s.View().(*metadata.Local); ok {
+		topic, _ := img.Topic(name)
+		if state := img.Mirrored(topic.ID); state.ReadOnly() {
+			return state.MirrorName
+		}
+	}
+	return ""
+}
+
+func (s source) DescribeMirrors(ctx context.Context, q wire.DescribeMirrors) (wire.MirrorList, error) {
+	if !s.n.serving.Load() {
+		return wire.MirrorList{}, errNotServing
+	}
+	return s.n.broker.DescribeMirrors(ctx, q)
 }
 
 func (s source) ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList {

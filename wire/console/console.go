@@ -9,6 +9,7 @@
 //	/events        page that says what happened lately: lost brokers, elections, rebalances
 //	/brokers       page with all brokers and their disks, reassignments and open transactions; /brokers/ID shows one
 //	               /brokers/balance compares the brokers with their shares, and shows the moves that even them
+//	/mirrors       page with the topics of the first mirror; /mirrors/NAME has those of any, /mirrors/NAME/groups its groups
 //	/actors        page with the actors of all brokers
 //	/access        page with all users and what they may do; below it are pages with limits and with the connected clients
 //	/healthz       200 while the process runs
@@ -108,6 +109,12 @@ type Source interface {
 	Balance(ctx context.Context) (wire.Balance, error)
 	// Backups describes the backups of the cluster, without the progress of running work.
 	Backups() wire.BackupStatus
+	// MirrorNames returns the names of the cluster's mirrors, sorted. It does not wait.
+	MirrorNames() []string
+	// MirrorOf returns the name of the mirror that copies a topic, or "" if the topic is writable. It does not wait.
+	MirrorOf(topic string) string
+	// DescribeMirrors returns the state of mirrors. It waits a few seconds at most, and for a source only with q.Groups.
+	DescribeMirrors(ctx context.Context, q wire.DescribeMirrors) (wire.MirrorList, error)
 	// ListActors lists actors of all brokers. The list is empty before this broker serves clients.
 	ListActors(ctx context.Context, q *wire.ListActors) *wire.ActorList
 	// KillActor makes an actor of a broker panic, if that broker allows it.
@@ -295,6 +302,9 @@ func (c *Console) table(metrics map[string]http.Handler, files http.Handler) []r
 		{"GET /brokers/{id}", rights.SeeConsole, http.HandlerFunc(c.broker)},
 		{"POST /brokers/reassignments/cancel", rights.SeeConsole, c.changeCluster(c.cancelReassignment)},
 		{"POST /brokers/transactions/abort", rights.SeeConsole, c.changeCluster(c.abortTransaction)},
+		{"GET " + mirrorsPath, rights.DescribeMirrors, http.HandlerFunc(c.mirror)},
+		{"GET " + mirrorsPath + "/{name}", rights.DescribeMirrors, http.HandlerFunc(c.mirror)},
+		{"GET " + mirrorsPath + "/{name}/groups", rights.DescribeMirrors, http.HandlerFunc(c.mirrorGroups)},
 		{"GET /actors", rights.SeeConsole, http.HandlerFunc(c.actors)},
 		{"POST /actors/kill", rights.KillActor, http.HandlerFunc(c.killActor)},
 		{"GET " + accessPath, rights.DescribeACLs, http.HandlerFunc(c.access)},

@@ -40,6 +40,9 @@ type fakeBroker struct {
 	balanceErr error               // answer to Balance instead of unevenCluster
 	balanceSet func(*wire.Balance) // changes the answer to Balance; may be nil
 
+	mirrors   []wire.MirrorStatus
+	sourceErr error // answer to a DescribeMirrors that needs the source
+
 	chaos    bool     // whether actors may be killed
 	killed   []string // broker and name of each killed actor
 	security *fakeSecurity

@@ -16,7 +16,7 @@ import (
 // bench/clients/console tests what needs a real browser, such as the width of the pages and the use of the keyboard.
 func TestEveryPageHasValidMarkup(t *testing.T) {
 	broker := newFakeBroker()
-	broker.group = lateGroup(evilName)
+	broker.group, broker.mirrors = lateGroup(evilName), sampleMirrors()
 	address := serve(t, broker)
 	known, next := map[string]bool{}, []string{"/", "/topics/missing", "/groups/reset?to=latest"}
 	for len(next) > 0 {

@@ -22,6 +22,7 @@ var navigation = []navigationEntry{
 	{"/topics", "Topics"},
 	{"/groups", "Groups"},
 	{"/brokers", "Brokers"},
+	{mirrorsPath, "Mirrors"}, // only if the cluster has one
 	{"/actors", "Actors"},
 	{accessPath, "Access"},
 }
@@ -47,8 +48,11 @@ type frame struct {
 }
 
 func (c *Console) frame(r *http.Request, title string) frame {
-	f := frame{Title: title, Version: c.config.Version, Broker: c.source.BrokerID(), Warnings: c.config.Warnings(), Navigation: navigation, Profiles: true}
+	f := frame{Title: title, Version: c.config.Version, Broker: c.source.BrokerID(), Warnings: c.config.Warnings(), Profiles: true}
 	for _, p := range navigation {
+		if p.Path != mirrorsPath || len(c.source.MirrorNames()) > 0 {
+			f.Navigation = append(f.Navigation, p)
+		}
 		if r.URL.Path == p.Path || p.Path != "/" && strings.HasPrefix(r.URL.Path, p.Path+"/") {
 			f.Here = p.Path
 		}

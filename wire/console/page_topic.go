@@ -41,13 +41,14 @@ func (p topicPage) Tiered() bool {
 type topicFrame struct {
 	frame
 	Topic     wire.Topic
-	OnRecords bool // whether the page shows records
+	Mirror    string // name of the mirror that copies the topic, or ""
+	OnRecords bool   // whether the page shows records
 }
 
 // topicFrame returns what all pages of a topic show. If the topic is not known, the method answers the request with an error and returns false.
 func (c *Console) topicFrame(w http.ResponseWriter, r *http.Request) (topicFrame, bool) {
 	name := r.PathValue("name")
-	page := topicFrame{frame: c.frame(r, name+" · Troupe")}
+	page := topicFrame{frame: c.frame(r, name+" · Troupe"), Mirror: c.source.MirrorOf(name)}
 	view := c.source.View()
 	if view == nil {
 		c.render(w, http.StatusServiceUnavailable, "missing.html", page)
