@@ -92,7 +92,8 @@ func (f *mirrorCreation) check(cmd *cobra.Command) error {
 func (f *mirrorCreation) run(ctx context.Context, std streams, c *client.Client) error {
 	var own client.Config
 	if secure(ctx, &own) == nil && own.TLS == nil && (f.Login.Mechanism != "" || f.Login.Certificate != "") {
-		note(ctx, "the credentials for the source go to this cluster without encryption; use a listener with TLS, and --%s or --%s", flagTLS, flagTLSCA)
+		note(ctx, "the credentials for the source go to this cluster without encryption; use a listener with TLS, and --%s or --%s",
+			flagTLS, flagTLSCA)
 	}
 	if f.Reverse && !f.DryRun && !f.yes {
 		if err := f.confirmReverse(ctx, std, c); err != nil {
@@ -132,7 +133,8 @@ func (f *mirrorCreation) confirmReverse(ctx context.Context, std streams, c *cli
 	if len(names) == 0 {
 		return nil
 	}
-	return confirm(ctx, std, f.yes, fmt.Sprintf("These topics of this cluster become read-only, and follow %s: %s.", f.Source[0], strings.Join(names, ", ")))
+	return confirm(ctx, std, f.yes, fmt.Sprintf("These topics of this cluster become read-only, and follow %s: %s.",
+		f.Source[0], strings.Join(names, ", ")))
 }
 
 func (f *mirrorCreation) print(w io.Writer, plan *client.MirrorPlan) error {

@@ -207,7 +207,8 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 		}
 	}
 	if len(open) > 0 {
-		remarks = append(remarks, []string{"aborted", "the open transactions in " + rangesByTopic(open) + ", even if other partitions have their commits"})
+		aborted := "the open transactions in " + rangesByTopic(open) + ", even if other partitions have their commits"
+		remarks = append(remarks, []string{"aborted", aborted})
 	}
 	remarks = slices.Concat(remarks, labelled("first copy not done", joinNames(unfinished)),
 		labelled("group offsets", offsetsAge(m, p.std.now())+"; groups repeat what they have read after the copied offsets"),

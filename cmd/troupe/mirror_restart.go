@@ -63,7 +63,8 @@ func (r *mirrorRestart) run(ctx context.Context, std streams, c *client.Client, 
 	if err := writeTable(std.out, []string{"TOPIC", "PARTITION", "OFFSETS TO DELETE"}, rows); err != nil {
 		return err
 	}
-	question := fmt.Sprintf("This deletes all records of %s in this cluster, also those that the source does not have.", plural(int64(len(rows)), "partition"))
+	question := fmt.Sprintf("This deletes all records of %s in this cluster, also those that the source does not have.",
+		plural(int64(len(rows)), "partition"))
 	if err := confirm(ctx, std, r.yes, question); err != nil {
 		return err
 	}

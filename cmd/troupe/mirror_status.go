@@ -71,11 +71,13 @@ func mirrorTables(mirrors []client.MirrorStatus, now time.Time) (tables []table)
 		for _, t := range m.Mirrored {
 			topics.rows = append(topics.rows, mirroredRow(&t))
 			if n := t.Totals().Skipped; n > 0 {
-				remarks = append(remarks, []string{"skipped", fmt.Sprintf("%s: %s, deleted by the source before the copy", t.Name, plural(n, "offset"))})
+				skipped := fmt.Sprintf("%s: %s, deleted by the source before the copy", t.Name, plural(n, "offset"))
+				remarks = append(remarks, []string{"skipped", skipped})
 			}
 		}
 		for _, g := range m.Offsets {
-			groups.rows = append(groups.rows, []string{string(g.Group), offsetsState(g), fmt.Sprint(g.Copied), fmt.Sprint(g.Pending), fmt.Sprint(g.Moved)})
+			groups.rows = append(groups.rows,
+				[]string{string(g.Group), offsetsState(g), fmt.Sprint(g.Copied), fmt.Sprint(g.Pending), fmt.Sprint(g.Moved)})
 			if g.Problem != "" {
 				remarks = append(remarks, []string{"group", string(g.Group) + ": " + g.Problem})
 			}
