@@ -3,7 +3,6 @@ package source
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,7 +32,7 @@ func (c *Client) Fetch(ctx context.Context, broker wire.BrokerID, fetches []mirr
 	c.mu.Lock()
 	s := c.sessions[broker]
 	if s == nil {
-		s = &session{parts: map[wire.TopicPartition]*part{}}
+		s = &session{parts: map[wire.TopicPartition]*part{}, continuity: continuity{absent: map[wire.TopicPartition]bool{}}}
 		c.sessions[broker] = s
 	}
 	c.mu.Unlock()
@@ -102,19 +101,6 @@ func (c *Client) exchange(ctx context.Context, address string, s *session, next 
 		}
 	}
 	return nil, failure
-}
-
-// continuity notices that answers come over another connection.
-type continuity struct {
-	dialed   atomic.Bool // since the last answer
-	answered bool
-}
-
-// replaced is called once for each answer, and reports whether the answer before it had another connection.
-func (c *continuity) replaced() bool {
-	replaced := c.dialed.Swap(false) && c.answered
-	c.answered = true
-	return replaced
 }
 
 // confirm fails the results of a fetch by name that may come from another topic or cluster, and that would change a log.

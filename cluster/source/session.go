@@ -35,8 +35,9 @@ type part struct {
 	index                    int   // in session.asked
 	wanted, answered, served int64 // last rounds with the partition in a call, in an answer, and with batches
 
-	known      bool // start and end hold until an answer names the partition again
-	start, end wire.Offset
+	interrupted bool // the caller does not know yet that the connection was replaced
+	known       bool // start and end hold until an answer names the partition again
+	start, end  wire.Offset
 }
 
 // request returns the next request, and changes the session as the broker will.
@@ -48,7 +49,7 @@ func (s *session) request(fetches []mirror.Fetch, wait time.Duration) *kmsg.Fetc
 		key := wire.TopicPartition{Topic: f.ID, Partition: f.Partition}
 		p := s.parts[key]
 		if p == nil {
-			p = &part{served: s.round} // behind the partitions that are waiting
+			p = &part{served: s.round, interrupted: s.returns(key)} // behind the partitions that are waiting
 			s.parts[key] = p
 		}
 		p.known = p.known && s.epoch != 0 && p.Place == f.Place
@@ -74,6 +75,7 @@ func (s *session) forget(q *kmsg.FetchRequest) {
 		if p.wanted == s.round {
 			continue
 		}
+		s.absent[key] = false
 		if delete(s.parts, key); s.epoch != 0 {
 			forgotten := kmsg.FetchRequestForgottenTopic{Topic: p.Topic, TopicID: p.ID, Partitions: []int32{p.Partition}}
 			q.ForgottenTopics = append(q.ForgottenTopics, forgotten)
@@ -136,6 +138,8 @@ func (s *session) read(a *kmsg.FetchResponse, results []mirror.Fetched) (unknown
 	}
 	for i, p := range s.asked {
 		switch {
+		case p.interrupted:
+			results[i], p.interrupted, p.answered = mirror.Fetched{Err: errReconnected}, false, s.round
 		case p.answered == s.round:
 		case p.known:
 			results[i] = mirror.Fetched{Start: p.start, End: p.end}
