@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
@@ -35,6 +36,7 @@ type cluster struct {
 	id        string                   // id of the cluster; "" for the usual one
 	store     objects.Store            // store of backups at any URL; or nil
 	stores    map[string]objects.Store // exceptions from the field "store", by URL
+	source    clusterSource            // source of mirrors at any address
 	secondDir string                   // a log directory besides /data for each broker that starts; or ""
 
 	mu      sync.Mutex
@@ -150,6 +152,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	c.Broker, err = Start(ctx, cfg, Dependencies{
 		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
 		Connections: twoConnections,
+		OpenSource:  func([]string, wire.MirrorLogin) (mirror.Source, error) { return &cl.source, nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
 			return cmp.Or(cl.stores[url], cl.store), nil
 		},
