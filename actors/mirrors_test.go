@@ -114,6 +114,29 @@ func TestGroupGetsItsOffsetsAfterTheirRecordsUntilItCommitsHere(t *testing.T) {
 	})
 }
 
+func TestNewGroupGetsAnOffsetWhileOnePartitionHoldsUpTheRounds(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders := old.smallTopic(1)
+		old.putAll(orders, "a b")
+		old.commitAt("known", "orders", 1)
+		cl.createMirror(wire.MirrorConfig{})
+		cl.awaitMirror("the offsets are copied", func(s *wire.MirrorStatus) bool { return !s.OffsetsCopied.IsZero() })
+		cl.source.stalled.Store(true)
+		old.putAll(orders, "c")
+		old.commitAt("known", "orders", 3)
+		old.commitAt("new", "orders", 3)
+		if reply, err := cl.any().Forwarder().AskGroup(t.Context(), fetchOf("new", "orders")); err == nil {
+			t.Errorf("offsets that are not copied yet = %+v, want an error after which the consumer asks again", reply)
+		}
+		time.Sleep(time.Minute) // virtual time
+		cl.awaitMirror("the partition is named", func(s *wire.MirrorStatus) bool { return strings.Contains(strings.Join(s.Problems, ";"), "orders/0") })
+		cl.any().expectCommitted("known", "orders", 1)
+		cl.any().expectCommitted("new", "orders", 2)
+		cl.source.cluster.Store(nil)
+		cl.any().expectCommitted("strangers", "orders", wire.NoOffset)
+	})
+}
+
 func TestPlannedPromotionWaitsForSourceAndRecognisesRepeatedBatch(t *testing.T) {
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1)
@@ -275,6 +298,9 @@ func TestMirrorThatHasMissedTombstoneStopsAndCopiesCompactedTopicAgain(t *testin
 		cl.changeMirror(wire.MirrorPause)
 		old.put(orders, "deleted", nil)
 		old.compactForMinutes(orders)
+		old.any().alter(wire.ConfigResource{Type: wire.ConfigTopic, Name: "orders"}, "delete.retention.ms=86400000") // too late
+		cl.changeMirror(wire.MirrorResume)
+		cl.awaitStopped("delete.retention.ms")
 		cl.changeMirror(wire.MirrorResume)
 		cl.awaitStopped("delete.retention.ms")
 		cl.changeMirror(wire.MirrorRestart)

@@ -28,6 +28,8 @@ type LogConfig struct {
 	// Tiered means that retention removes segments, also without Delete, but only below TierEnd.
 	Tiered  bool
 	TierEnd wire.Offset
+	// Mirrored means that retention removes only the segments below the log start, which follows another cluster.
+	Mirrored bool
 
 	// With Fsync (durability=fsync), each append calls RequestSync. Without it, the directory's background goroutine (the
 	// keeper) requests a sync once in every CheckpointInterval.

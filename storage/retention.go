@@ -125,6 +125,9 @@ func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err err
 	if cfg.Tiered {
 		highWatermark = min(highWatermark, cfg.TierEnd)
 	}
+	if cfg.Mirrored {
+		highWatermark = min(highWatermark, l.StartOffset())
+	}
 	if !cfg.Delete && !cfg.Tiered || l.isHeld() {
 		return 0, nil
 	}

@@ -108,5 +108,5 @@ func (q *CopyOffsets) fields(c *codec) {
 	text(c, &q.Group)
 	listOrNil(c, &q.Offsets)
 	c.moment(&q.ReadAt, &q.Since)
-	c.bool(&q.Compare)
+	c.bool(&q.Compare, &q.Missing)
 }

@@ -68,7 +68,7 @@ type MirrorAction string
 // The actions. A repeated action changes nothing.
 const (
 	MirrorPause  MirrorAction = "pause"
-	MirrorResume MirrorAction = "resume" // also makes stopped partitions compare themselves with the source again
+	MirrorResume MirrorAction = "resume" // also fetches a batch again that a stopped partition could not read
 	// MirrorPromote makes topics hold. The cluster promotes all holding topics of a mirror together, once the source is
 	// quiet and everything is copied.
 	MirrorPromote MirrorAction = "promote"

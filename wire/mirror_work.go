@@ -33,6 +33,7 @@ type CopyOffsets struct {
 	ReadAt  time.Time // when the mirror began to read the offsets; a late request does not replace newer ones
 	Since   time.Time // when the mirror was created; only later commits in this cluster are kept
 	Compare bool      // nothing is written
+	Missing bool      // only partitions without an offset get one
 }
 
 // Of implements GroupRequest.

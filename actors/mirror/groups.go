@@ -83,10 +83,7 @@ func copier(image *metadata.Local, topic string, partition int32, now time.Time)
 func (ms *Mirrors) compareGroups(ctx context.Context, m *mirror.Mirror) (compared []wire.MirroredGroup, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
 	defer cancel()
-	source, err := ms.source(m.ID)
-	if err == nil {
-		_, err = survey(ctx, source, m, func(string) bool { return false }, false)
-	}
+	source, err := ms.reach(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +110,7 @@ func (ms *Mirrors) compareGroups(ctx context.Context, m *mirror.Mirror) (compare
 }
 
 // AwaitsOffsets reports whether an answer to a consumer lacks an offset that a mirror is about to copy. With such an
-// answer, the consumer might begin at the end of the partition. A source that does not answer keeps no consumer waiting,
+// answer, the consumer might begin at the end of the partition. A source that is gone keeps no consumer waiting,
 // since consumers must be able to move to a standby.
 func (ms *Mirrors) AwaitsOffsets(ctx context.Context, id wire.GroupID, answer []wire.FetchedOffset) bool {
 	image := ms.Sys.Image.Load()
@@ -132,28 +129,39 @@ func (ms *Mirrors) AwaitsOffsets(ctx context.Context, id wire.GroupID, answer []
 		}
 		lacking[m][wire.TopicNamePartition{Topic: o.Topic, Partition: o.Partition}] = true
 	}
-	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
-	defer cancel()
 	for m, partitions := range lacking {
-		for _, o := range ms.offsetsAtSource(ctx, m, id) {
-			if o.Offset >= 0 && partitions[wire.TopicNamePartition{Topic: o.Topic, Partition: o.Partition}] {
-				return true
-			}
+		if ms.sourceMayHave(ctx, m, id, partitions) || ctx.Err() != nil {
+			return true
 		}
 	}
 	return false
 }
 
-// offsetsAtSource asks for the offsets of a group until the source answers, or the context ends.
-func (ms *Mirrors) offsetsAtSource(ctx context.Context, m *mirror.Mirror, id wire.GroupID) []wire.OffsetCommit {
-	for {
-		source, err := ms.source(m.ID)
-		if err != nil {
-			return nil
-		}
-		g := source.Offsets(ctx, []wire.GroupID{id}, false)[0]
-		if g.Err == nil || wire.Code(g.Err) == wire.GroupAuthorizationFailed || !ms.Sys.Pause(ctx, stepInterval) {
-			return g.Offsets
+// sourceMayHave reports whether a group may have an offset for one of some partitions at the source. That includes the time
+// in which the source runs, but the group has no coordinator there.
+func (ms *Mirrors) sourceMayHave(ctx context.Context, m *mirror.Mirror, id wire.GroupID, partitions map[wire.TopicNamePartition]bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
+	defer cancel()
+	source, err := ms.reach(ctx, m)
+	for ; err != nil; source, err = ms.reach(ctx, m) {
+		if !ms.Sys.Pause(ctx, stepInterval) {
+			return ms.Sys.IsEnding()
 		}
 	}
+	g := source.Offsets(ctx, []wire.GroupID{id}, false)[0]
+	if g.Err != nil {
+		return wire.Code(g.Err) != wire.GroupAuthorizationFailed
+	}
+	return slices.ContainsFunc(g.Offsets, func(o wire.OffsetCommit) bool {
+		return o.Offset >= 0 && partitions[wire.TopicNamePartition{Topic: o.Topic, Partition: o.Partition}]
+	})
+}
+
+// reach returns the client of a mirror's source, if a broker of that cluster answers.
+func (ms *Mirrors) reach(ctx context.Context, m *mirror.Mirror) (Source, error) {
+	source, err := ms.source(m.ID)
+	if err == nil {
+		_, err = survey(ctx, source, m, func(string) bool { return false }, false)
+	}
+	return source, err
 }

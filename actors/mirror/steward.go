@@ -19,6 +19,7 @@ type steward struct {
 	version metadata.MirrorVersion
 
 	nextLook  time.Time
+	lastRound time.Time     // beginning of the last round, or of the steward
 	round     *mirror.Round // waits for its records; or nil
 	promotion mirror.Promotion
 
@@ -50,7 +51,7 @@ const (
 )
 
 func newSteward(ms *Mirrors, m *mirror.Mirror) *steward {
-	s := &steward{Mirrors: ms, mirror: m, version: metadata.MirrorVersion{ID: m.ID, Version: m.Version}}
+	s := &steward{Mirrors: ms, mirror: m, version: metadata.MirrorVersion{ID: m.ID, Version: m.Version}, lastRound: ms.Sys.Now()}
 	if before, ok := ms.stewards.Load(m.ID); ok {
 		s.offsetsCopied = before.(*wire.MirrorProgress).OffsetsCopied
 	}
@@ -132,7 +133,8 @@ func (s *steward) step(ctx context.Context) (busy bool) {
 func (s *steward) look(ctx context.Context, source Source) {
 	round := &mirror.Round{ReadAt: s.Sys.Now()}
 	begins := s.round == nil && s.mirror.CopiesGroups()
-	if begins {
+	stuck := s.round != nil && round.ReadAt.Sub(s.round.ReadAt) >= roundPatience
+	if begins || stuck {
 		round.Groups, s.problems[ofReading] = readGroups(ctx, source, s.mirror, false)
 	}
 	var err error
@@ -146,8 +148,13 @@ func (s *steward) look(ctx context.Context, source Source) {
 		s.round = nil
 	case begins && err != nil:
 		s.problems[ofCopying] = []string{"the offsets of groups are not copied: " + err.Error()}
+		stuck = round.ReadAt.Sub(s.lastRound) >= roundPatience
 	case begins:
-		s.round = round
+		s.round, s.lastRound = round, round.ReadAt
+	}
+	if stuck { // a group without any offset could not move, and might skip records after a failover
+		progress, _ := s.progress(ctx, s.mirror.ID)
+		s.copyOffsets(ctx, wire.CopyOffsets{ReadAt: round.ReadAt, Since: s.mirror.Created, Missing: true}, round.Commits(topics, progress, s.Sys.Now()))
 	}
 	s.problems[ofAccess], s.problems[ofPromoted] = s.copyAccess(ctx, source), nil
 	for _, t := range topics {

@@ -36,7 +36,8 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 		a.log.Tiered, a.log.TierEnd, a.log.RetentionAge, a.log.RetentionBytes = true, head.End, local.Age, local.Bytes
 	}
 	if a.mirror = image.Mirrored(part.TP.Topic); a.mirror != nil {
-		a.log.Delete = a.log.Delete && !a.mirror.ReadOnly() // until the promotion, the log start follows the source's
+		a.log.Mirrored, a.leadership.Mirrored = a.mirror.ReadOnly(), true
+		a.leadership.Restartable = a.mirror.ReadOnly() && a.mirror.Partition(part.TP.Partition).RestartEpoch > 0
 		a.leadership.UncleanEpoch = max(a.leadership.UncleanEpoch, a.mirror.Partition(part.TP.Partition).RestartEpoch)
 	}
 	if image.Unfilled(part.TP.Topic, part.TP.Partition) {

@@ -50,7 +50,7 @@ func (g *Group) copyOffset(t *turn, q *wire.CopyOffsets, o wire.OffsetCommit, re
 		reply.Moved++
 	case same && (q.Compare || t.now.Sub(at) < g.config.OffsetsRetention/2):
 		reply.Copied++
-	case q.Compare, t.full(), copied && at.After(q.ReadAt) && at.Sub(t.now) < clockTolerance:
+	case q.Compare, q.Missing && known, t.full(), copied && at.After(q.ReadAt) && at.Sub(t.now) < clockTolerance:
 		reply.Pending++
 	default:
 		err = g.storeOffset(t, present, o.Partition, offsetValue{

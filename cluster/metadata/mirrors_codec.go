@@ -60,7 +60,7 @@ func (f *codec) mirroredTopic(t *mirror.Topic) {
 			f.moment(&p.Began, &p.CaughtUp.At)
 			number(f, &p.Skipped)
 			text(f, &p.Stop.Why)
-			f.bool(&p.Stop.Differs)
+			f.bool(&p.Stop.Differs, &p.Stop.Unreadable, &p.Overdue)
 		})
 	})
 }
@@ -143,7 +143,7 @@ func (c *InterruptMirror) fields(f *codec) {
 		number(f, &i.LeaderEpoch)
 		number(f, &i.End, &i.Restart)
 		text(f, &i.Stop.Why)
-		f.bool(&i.Stop.Differs)
+		f.bool(&i.Stop.Differs, &i.Stop.Unreadable)
 	})
 }
 

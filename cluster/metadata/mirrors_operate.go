@@ -114,8 +114,10 @@ func (c ChangeMirror) Decide(img *Image, env Env) Decision {
 	case c.Action == wire.MirrorResume && all:
 		next.Paused = false
 		c.eachStopped(topics, func(t *topic, p partition) {
-			e.state(t).Partitions[p.number].Stop = mirror.Stop{}
-			e.raise(p, 1)
+			if t.mirror.Partitions[p.number].Stop.Unreadable {
+				e.state(t).Partitions[p.number].Stop = mirror.Stop{}
+				e.raise(p, 1)
+			}
 		})
 	case c.Action == wire.MirrorRestart && c.Offset >= 0:
 		c.eachStopped(topics, func(t *topic, p partition) { e.restart(t, p, c.Offset, env) })

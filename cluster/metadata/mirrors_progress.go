@@ -32,7 +32,8 @@ func (c InterruptMirror) Decide(img *Image, env Env) Decision {
 		seen[i.TopicPartition] = true
 		state := &e.state(t).Partitions[p.number]
 		if i.Stop.Why != "" {
-			state.Stop = mirror.Stop{Why: shortFailure(i.Stop.Why), Differs: i.Stop.Differs}
+			state.Stop = i.Stop
+			state.Stop.Why = shortFailure(i.Stop.Why)
 			continue
 		}
 		if begun := i.End > state.RestartOffset || !state.CaughtUp.At.IsZero(); begun {
@@ -67,7 +68,8 @@ func (c MarkMirror) Decide(img *Image, env Env) Decision {
 	marked := make(map[PartitionRef]bool, len(c.Reached))
 	for _, r := range c.Reached {
 		if t, p, ok := img.mirroredIn(r.TopicPartition, r.LeaderEpoch); ok {
-			e.state(t).Partitions[p.number].CaughtUp = mirror.Mark{At: inMillis(r.At), End: r.End}
+			state := &e.state(t).Partitions[p.number]
+			state.CaughtUp, state.Overdue = mirror.Mark{At: inMillis(r.At), End: r.End}, false
 			marked[p.ref()] = true
 		}
 	}

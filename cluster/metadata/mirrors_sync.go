@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
@@ -176,7 +177,8 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		added, s.records = more.Partitions, append(s.records, more)
 		s.creation.room -= len(added)
 	}
-	if set := s.settings(t.configs, source); len(set) > 0 {
+	set := s.settings(t.configs, source)
+	if len(set) > 0 {
 		s.records = append(s.records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: set})
 	}
 	if takeOver {
@@ -185,18 +187,32 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 	for number := range min(t.partitions, int32(len(source.Partitions))) {
 		p, _ := t.partition(number)
 		step := mirror.RaisedEpoch(p.leaderEpoch, source.Partitions[number].LeaderEpoch) - p.leaderEpoch
-		if takeOver {
+		switch {
+		case takeOver:
 			state, before := s.state(t), t.mirror.Partition(number)
 			state.Partitions = append(state.Partitions, mirror.Partition{
 				RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset,
-				Began: inMillis(s.env.Now), OwnBelow: s.raise(p, max(step, 1)),
+				Began: inMillis(s.env.Now), OwnBelow: s.raise(p, max(step, 1)), Overdue: true, // this cluster may have been down for any time
 			})
-		} else if step > 0 {
+		case s.becomesOverdue(t, number, set):
+			s.state(t).Partitions[number].Overdue = true
+			s.raise(p, max(step, 1))
+		case step > 0:
 			s.raise(p, step)
 		}
 	}
 	s.addPartitions(t, added, source)
 	return nil
+}
+
+// becomesOverdue reports whether delete.retention.ms changes while a partition is behind for longer than the old value.
+func (s *mirrorSync) becomesOverdue(t *topic, partition int32, set []Setting) bool {
+	const key = "delete.retention.ms"
+	if _, changes := setting(set, key); !changes {
+		return false
+	}
+	millis, _ := strconv.ParseInt(topicValue(key, t.configs, s.creation.sources()).text(), 10, 64)
+	return t.mirror.Partitions[partition].Behind(s.env.Now) >= durationOrMax(millis)
 }
 
 // addPartitions lets new partitions begin at the source's log start, and above its leader epoch.

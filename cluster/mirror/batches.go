@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"errors"
+	"math"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -21,16 +22,13 @@ func continuation(answer []byte, end wire.Offset, epoch wire.LeaderEpoch) (r run
 	for rest := answer; len(rest) > 0; {
 		h, batch, after, err := record.Next(rest)
 		if err == nil {
-			err = h.Consistent()
-		}
-		if err == nil && len(r.batches)+len(batch) > wire.LargestBatchBytes {
-			err = wire.MessageTooLarge
+			err = r.check(&h, batch, end)
 		}
 		switch begun := len(r.batches) > 0; {
 		case errors.Is(err, record.ErrTruncated), begun && (err != nil || h.BaseOffset < end):
 			return r, nil
 		case err != nil:
-			return r, err
+			return run{first: h.BaseOffset}, err
 		case h.NextOffset() <= end:
 			answer, rest = after, after
 			continue
@@ -43,6 +41,23 @@ func continuation(answer []byte, end wire.Offset, epoch wire.LeaderEpoch) (r run
 		end, rest = h.NextOffset(), after
 	}
 	return r, nil
+}
+
+var errGap = errors.New("a segment cannot span the gap before the batch")
+
+// check returns why a log with the given end would refuse a batch as the next one of the run.
+func (r *run) check(h *record.Header, batch []byte, end wire.Offset) error {
+	switch {
+	case h.Consistent() != nil:
+		return record.ErrHeader
+	case !record.VerifyCRC(batch): // Kafka serves a damaged batch unchecked
+		return record.ErrCRC
+	case len(r.batches)+len(batch) > wire.LargestBatchBytes:
+		return wire.MessageTooLarge
+	case h.LastOffset()-end > math.MaxInt32:
+		return errGap
+	}
+	return nil
 }
 
 // sameBatch reports whether two headers belong to the same batch. If compaction has rewritten either one, it compares

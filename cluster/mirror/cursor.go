@@ -149,10 +149,9 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 	c.compared, c.shortAt, c.sourceStart, c.sourceEnd = c.place.Leader.LeaderEpoch, time.Time{}, a.Start, a.End
 	c.lag.observe(Mark{At: sent, End: a.End})
 	if c.log.Last == nil {
-		c.began = sent
+		c.began, c.state.Overdue = sent, false
 	}
-	unknown := c.state.OwnBelow != 0 && c.lag.reached.At.IsZero() // this cluster may have been down for any time
-	return c.copy(a.Batches, unknown || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
+	return c.copy(a.Batches, c.state.Overdue || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
 }
 
 // compare looks for the last local batch in an answer.
@@ -194,6 +193,9 @@ func (c *Cursor) lastIsGone() Effects {
 func (c *Cursor) copy(answer []byte, late bool) Effects {
 	r, err := continuation(answer, c.log.End, c.log.LeaderEpoch)
 	switch {
+	case errors.Is(err, errGap) && c.log.Last == nil:
+		c.step = Ended
+		return Effects{Restart: r.first}
 	case err != nil:
 		return c.unreadable(err)
 	case len(r.batches) == 0:
@@ -246,7 +248,8 @@ func (c *Cursor) differs(at wire.Offset) Effects {
 		cause = "this cluster has records that were not copied before the failover"
 	}
 	return c.stop(true, "%s, at least the offsets %d to %d: keep them with \"troupe mirror promote --force\", "+
-		"or save them and copy the partition again with \"troupe mirror restart\"", cause, max(at, 0), c.log.End-1)
+		"or save them, copy the partition again with \"troupe mirror restart\", and reset the groups that have read them here",
+		cause, max(at, 0), c.log.End-1)
 }
 
 func (c *Cursor) unreadable(err error) Effects {
@@ -254,11 +257,15 @@ func (c *Cursor) unreadable(err error) Effects {
 	switch {
 	case errors.Is(err, record.ErrMagic):
 		what = "has a format from before Kafka 0.11"
+	case errors.Is(err, errGap):
+		what = "follows a gap of more than 2^31 offsets"
 	case errors.Is(err, wire.MessageTooLarge):
 		what = fmt.Sprintf("is larger than %d MiB", wire.LargestBatchBytes>>20)
 	}
-	return c.stop(false, "the source's batch at offset %d %s: begin after it with \"troupe mirror restart --offset\", or use MirrorMaker",
+	effects := c.stop(false, "the source's batch at offset %d %s: begin after it with \"troupe mirror restart --offset\", or use MirrorMaker",
 		c.log.End, what)
+	effects.Stop.Unreadable = true
+	return effects
 }
 
 func (c *Cursor) stop(differs bool, format string, args ...any) Effects {
@@ -270,7 +277,9 @@ func (c *Cursor) stop(differs bool, format string, args ...any) Effects {
 
 // Committed applies the local high watermark, and returns the offset below which the log should have no records.
 func (c *Cursor) Committed(highWatermark wire.Offset) (start wire.Offset) {
-	c.lag.advance(highWatermark)
+	if c.lag.advance(highWatermark) {
+		c.state.Overdue = false
+	}
 	return min(c.sourceStart, highWatermark)
 }
 

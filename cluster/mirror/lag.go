@@ -31,13 +31,14 @@ func (l *lag) observe(m Mark) {
 	}
 }
 
-// advance applies the local high watermark.
-func (l *lag) advance(committed wire.Offset) {
+// advance applies the local high watermark, and reports whether the log has reached another mark.
+func (l *lag) advance(committed wire.Offset) bool {
 	passed := 0
 	for ; passed < len(l.ahead) && l.ahead[passed].End <= committed; passed++ {
 		l.reached = l.ahead[passed]
 	}
 	l.ahead = l.ahead[:copy(l.ahead, l.ahead[passed:])]
+	return passed > 0
 }
 
 // since returns the time of the mark, or the given beginning of the first copy.
@@ -48,11 +49,16 @@ func (m Mark) since(began time.Time) time.Time {
 	return m.At
 }
 
+// Behind returns the time since the partition has caught up according to the metadata, or since its first copy began.
+func (p *Partition) Behind(now time.Time) time.Duration {
+	return max(now.Sub(p.CaughtUp.since(p.Began)), 0)
+}
+
 // Describe returns what the metadata alone says about a partition.
 func (p *Partition) Describe(now time.Time) wire.MirroredPartition {
 	return wire.MirroredPartition{
 		Start: wire.NoOffset, End: wire.NoOffset, SourceEnd: wire.NoOffset,
-		Behind: max(now.Sub(p.CaughtUp.since(p.Began)), 0), FirstCopy: p.CaughtUp.At.IsZero(),
+		Behind: p.Behind(now), FirstCopy: p.CaughtUp.At.IsZero(),
 		Skipped: p.Skipped, Problem: p.Stop.Why, Stopped: p.Stop.Why != "",
 	}
 }

@@ -45,7 +45,8 @@ func (r *Round) Waiting(topics []Local, progress Progress, now time.Time) string
 		for i := range min(len(t.Partitions), len(source.Partitions)) {
 			p, s := progress.Of(t, i), &source.Partitions[i]
 			firstCopy := p == nil && t.Partitions[i].CaughtUp.At.IsZero() || p != nil && p.FirstCopy
-			excused := t.Partitions[i].Stop.Why != "" || firstCopy && now.Sub(r.ReadAt) >= RoundInterval
+			stopped := t.Partitions[i].Stop.Why != "" || p != nil && p.Stopped
+			excused := stopped || firstCopy && now.Sub(r.ReadAt) >= RoundInterval
 			if !excused && (!agrees(p, s) || p.LastStable < s.End) {
 				return fmt.Sprintf("%s/%d has not reached offset %d, or has an open transaction before it", t.Name, i, s.End)
 			}

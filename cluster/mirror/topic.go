@@ -29,6 +29,10 @@ type Partition struct {
 	PromotedEpoch wire.LeaderEpoch // begins at the promotion offset; 0 before the promotion
 	CaughtUp      Mark             // noted from time to time, and at a planned promotion
 	Stop          Stop
+
+	// Overdue means that the source may have removed deletions which are not copied, whatever delete.retention.ms is by
+	// now. It ends when the partition has caught up.
+	Overdue bool
 }
 
 // Mark says that a log which reaches an offset has all that the source had at a time. It is zero during the first copy.
@@ -41,6 +45,9 @@ type Mark struct {
 type Stop struct {
 	Why     string
 	Differs bool // the source may have other records at some offsets of the log
+	// Unreadable means that a batch could not be copied, which another leader of the source may mend. No other stop ends
+	// without a restart, since compaction and retention remove the evidence for it.
+	Unreadable bool
 }
 
 // ReadOnly reports whether only the mirror may change the topic.

@@ -33,6 +33,9 @@ type Leadership struct {
 	// TierEnd is the end of the records in tiered storage; 0 without any. They are committed, and a new follower does
 	// not copy them. For such a partition, "log start" in this package means the local start.
 	TierEnd wire.Offset
+	// Mirrored means that the topic is or was copied from another cluster. Restartable means that it still is, so that its
+	// log start can go back.
+	Mirrored, Restartable bool
 }
 
 // LogState has the offsets of the leader's log when its epoch begins.

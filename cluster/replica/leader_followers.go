@@ -219,6 +219,8 @@ func (l *Leader) compare(m *wire.Position, log Epochs) *wire.Truncate {
 	switch {
 	case m.LogEndOffset < l.start, m.LogEndOffset == 0 && l.firstNeeded() > 0:
 		truncate.To, truncate.Reset = l.firstNeeded(), true
+	case empty && m.LogEndOffset > l.start && l.leadership.Restartable: // the log may be from before a restart
+		truncate.To, truncate.Reset = l.start, true
 	case empty && m.LogEndOffset <= l.end:
 		return nil // an empty log has no record that could differ
 	case empty:

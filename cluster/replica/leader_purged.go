@@ -45,7 +45,9 @@ func (l *Leader) refill(f *follower, m *wire.Position) *wire.Truncate {
 	if m.LastEpoch == wire.NoEpoch {
 		f.beganEmpty = sender // a late Position of another run may unmatch the follower while it copies
 	}
-	if m.LogEndOffset >= l.purged || sender == f.beganEmpty {
+	// The leader of a mirror appends compacted batches, so its purged offset can be above the high watermark.
+	complete := f.inSync && m.LogEndOffset >= l.highWatermark && l.leadership.Mirrored
+	if complete || m.LogEndOffset >= l.purged || sender == f.beganEmpty {
 		return nil
 	}
 	return &wire.Truncate{
