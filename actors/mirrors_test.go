@@ -73,6 +73,8 @@ func TestNewTopicsPartitionsAndSettingsFollowAndClientsChangeNothing(t *testing.
 		cl.awaitOrders("local retention has kept the record, and the lag in seconds has grown", func(p *wire.MirroredPartition) bool {
 			return p.Start == 0 && p.Behind > 79*time.Second && p.Problem == errSourceDown.Error()
 		})
+		cl.source.cluster.Store(old)
+		cl.awaitOrders("the disk has followed the source's retention", func(*wire.MirroredPartition) bool { return cl.logOn(1, orders).Size() == 0 })
 	})
 }
 

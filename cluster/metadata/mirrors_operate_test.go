@@ -107,14 +107,17 @@ func TestForcedPromotionBeginsEpochEvenWithoutLeader(t *testing.T) {
 func TestRestartAndResumeChangeOnlyStoppedPartitions(t *testing.T) {
 	c := newMirroring(t)
 	running := c.state("t").Partitions[0]
-	late := c.interrupt(0, lostRecords)
-	c.expect(late, "")
 	c.expect(c.interrupt(1, lostRecords), "")
+	c.expect(action(wire.MirrorResume), "")
+	c.equal("stop for lost records after a resume", c.state("t").Partitions[1].Stop, lostRecords.Stop)
+	damaged := Interruption{Stop: mirror.Stop{Why: "damaged", Unreadable: true}}
+	late := c.interrupt(0, damaged)
+	c.expect(late, "")
 	restart := action(wire.MirrorRestart)
 	restart.Partitions, restart.Offset = []int32{1}, 7
 	c.expect(restart, "")
 	c.ignores("repeated restart", restart)
-	c.equal("stop of the other partition", c.state("t").Partitions[0].Stop, lostRecords.Stop)
+	c.equal("stop of the other partition", c.state("t").Partitions[0].Stop, damaged.Stop)
 	c.expect(action(wire.MirrorResume), "")
 	c.ignores("stop from before the resume", late)
 	c.equal("partitions", c.state("t").Partitions, []mirror.Partition{running, {RestartEpoch: 1006, RestartOffset: 7, Began: c.env.Now}})

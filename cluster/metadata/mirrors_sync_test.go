@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
@@ -79,7 +80,7 @@ func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
 	c.expect(c.sync(SourceTopic{Name: "v", ID: source.ID, Partitions: source.Partitions[:1]}), "more partitions here")
 	c.expect(c.sync(source), "")
 	c.ignores("repeated survey", c.sync(source))
-	kept := mirror.Partition{OwnBelow: 1005, Began: c.env.Now}
+	kept := mirror.Partition{OwnBelow: 1005, Began: c.env.Now, Overdue: true}
 	c.equal("partitions", c.state("v").Partitions, []mirror.Partition{kept, kept, {RestartEpoch: 1005, RestartOffset: 100, Began: c.env.Now}})
 	c.equal("leader epoch", c.epoch("v", 0), kept.OwnBelow)
 }
@@ -101,4 +102,13 @@ func TestSourceTopicOmitsInvalidSettingUnlessItDecidesRetention(t *testing.T) {
 	c.equal("unknown cleanup.policy", wire.Code(err), wire.InvalidConfig)
 	_, _, err = NewSourceTopic(&mirror.SourceTopic{SettingsErr: wire.TopicAuthorizationFailed})
 	c.equal("unknown settings", err, wire.TopicAuthorizationFailed)
+}
+
+func TestLongerDeleteRetentionDoesNotHelpPartitionThatIsLateAlready(t *testing.T) {
+	for behind, overdue := range map[time.Duration]bool{time.Hour: false, 25 * time.Hour: true} {
+		c, source := newMirroring(t), atSource("t", 2)
+		source.Settings, c.env.Now = []Setting{{"delete.retention.ms", "864000000"}}, c.env.Now.Add(behind)
+		c.expect(c.sync(source), "")
+		c.equal("overdue, in a new epoch", []bool{c.state("t").Partitions[0].Overdue, c.epoch("t", 0) > 1005}, []bool{overdue, overdue})
+	}
 }

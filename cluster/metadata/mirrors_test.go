@@ -31,7 +31,7 @@ var (
 		Mirror: 1 << 63, MirrorName: "old", SourceID: wire.TopicID{1}, State: wire.MirrorHolding, Promoted: time.UnixMilli(1_790_000_001_123),
 		Partitions: []mirror.Partition{{
 			RestartEpoch: 1, RestartOffset: 2, Began: time.UnixMilli(1_790_000_002_123), Skipped: 3, OwnBelow: 4, PromotedEpoch: 5,
-			CaughtUp: mirror.Mark{At: time.UnixMilli(1_790_000_003_123), End: 6}, Stop: mirror.Stop{Why: "why", Differs: true},
+			CaughtUp: mirror.Mark{At: time.UnixMilli(1_790_000_003_123), End: 6}, Stop: mirror.Stop{Why: "why", Differs: true, Unreadable: true}, Overdue: true,
 		}},
 	}
 )

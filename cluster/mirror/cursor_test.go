@@ -137,6 +137,8 @@ func TestCursorCopiesWholeBatchesWithLocalEpoch(t *testing.T) {
 		"repeated batch": {answer(batch(10, "c"), batch(10, "c")), copied(10, "c"), 11, ""},
 		"later damage":   {answer(batch(10, "c"), withByte(batch(11, "d"), record.CountAt, 1)), copied(10, "c"), 11, ""},
 		"damage":         {answer(withByte(batch(10, "c"), record.CountAt, 1)), nil, 10, "offset 10 is damaged"},
+		"wrong checksum": {answer(withByte(batch(10, "c"), record.HeaderBytes, 0)), nil, 10, "offset 10 is damaged"},
+		"wide gap":       {answer(batch(1<<32, "c")), nil, 10, "follows a gap"},
 		"old format":     {answer(withByte(batch(10, "c"), record.MagicAt, 1)), nil, 10, "before Kafka 0.11"},
 		"overlap":        {answer(batch(9, "bc")), nil, 10, "lost records"},
 	} {
@@ -160,6 +162,7 @@ func TestLateCursorStopsOnlyIfCompactionHasRemovedRecords(t *testing.T) {
 		"rewritten batch":         {copying(Partition{}), emptied(batch(10, "c")), true},
 		"empty log":               {located(Partition{}, Log{}), batch(11, "c"), false},
 		"caught up meanwhile":     {caughtUp(10), batch(11, "c"), false},
+		"overdue":                 {copying(Partition{CaughtUp: Mark{start.Add(time.Hour), 10}, Overdue: true}), batch(11, "c"), true},
 		"log is behind that mark": {caughtUp(11), batch(11, "c"), true},
 	} {
 		e := feed(tc.cursor, answer(tc.batch), time.Hour)
@@ -183,6 +186,10 @@ func TestCursorRestartsOnlyIfRetentionHasPassedIt(t *testing.T) {
 		e := c.Bounded(tc.bounds, start)
 		equal(t, name+": step, restart, stop", []any{c.Step(), e.Restart, e.Stop}, []any{tc.step, tc.restart, Stop{}})
 	}
+}
+
+func TestEmptyLogBeginsAfterGapThatNoSegmentCanSpan(t *testing.T) {
+	equal(t, "restart", feed(located(Partition{}, Log{}), answer(batch(1<<32, "c")), 0).Restart, 1<<32)
 }
 
 func TestCursorStopsIfSourceStaysShorter(t *testing.T) {

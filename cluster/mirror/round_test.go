@@ -22,7 +22,7 @@ func TestRoundCommitsNoOffsetAheadOfItsRecords(t *testing.T) {
 		"no leader yet":          {func(s *scene) { s.progress, s.state.CaughtUp = nil, Mark{} }, true, false, none},
 		"election at the source": {func(s *scene) { s.source.Leader.LeaderEpoch++ }, true, true, none},
 		"stopped":                {func(s *scene) { s.state.Stop.Why, s.report.LastStable, s.report.Compared = "late", 9, wire.NoEpoch }, false, false, 9},
-		"logs differ":            {func(s *scene) { s.state.Stop = Stop{"lost", true} }, false, false, none},
+		"logs differ":            {func(s *scene) { s.state.Stop = Stop{Why: "lost", Differs: true} }, false, false, none},
 		"created again":          {func(s *scene) { s.survey.Topics[0].ID, s.report.LastStable = localID, 9 }, false, false, none},
 		"planned promotion":      {func(s *scene) { s.promote(start); s.progress = nil }, false, false, 12},
 		"a day later":            {func(s *scene) { s.promote(start.Add(-watchTime)) }, false, false, none},

@@ -80,3 +80,24 @@ func TestRefillLosesNoCommittedRecords(t *testing.T) {
 	m.Unclean, m.Refill = true, true
 	checkTruncation(t, following(20, own, 20).Truncate(m, own).Truncation, &Truncation{Reset: true, Refill: true, Below: wire.NoOffset})
 }
+
+func TestMirrorRefillsOnlyFollowerThatIsNotInSync(t *testing.T) {
+	own, leadership := log(3, 100), three(1, 3)
+	leadership.Mirrored = true
+	l, _ := NewLeader(leadership, LogState{End: 100, Flushed: 100, HighWatermark: 40}, t0)
+	l.SetPurged(100)
+	for follower, want := range map[wire.BrokerID]bool{2: true, 3: false} {
+		if got := refills(l.Positioned(position(follower, 3, 40), own, t0)); got != want {
+			t.Errorf("follower %d at the high watermark is refilled = %t, want %t", follower, got, want)
+		}
+	}
+}
+
+func TestRestartedMirrorResetsEmptyFollowerAboveItsStart(t *testing.T) {
+	leadership, empty := three(1), position(2, wire.NoEpoch, 60)
+	leadership.Restartable, empty.LogStartOffset = true, 60
+	l, _ := NewLeader(leadership, LogState{End: 100, Flushed: 100}, t0)
+	if m := l.compare(empty, log(3, 100)); m == nil || !m.Reset || m.To != 0 {
+		t.Errorf("truncation = %+v, want a reset to the leader's start", m)
+	}
+}
