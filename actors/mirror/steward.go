@@ -236,6 +236,9 @@ func (s *steward) promote(ctx context.Context, source Source) (waiting string) {
 	var problems []string
 	round.ReadAt = s.Sys.Now()
 	round.Groups, problems = readGroups(ctx, source, s.mirror, false)
+	if waiting := check(); waiting != "" { // as in every round, the survey must be newer than the offsets
+		return waiting
+	}
 	holding := slices.DeleteFunc(s.topics(), func(t mirror.Local) bool { return t.State != wire.MirrorHolding })
 	if problems = append(problems, s.commit(ctx, &round, holding, progress)...); len(problems) > 0 {
 		return problems[0]

@@ -107,6 +107,9 @@ func (c *Cursor) Locate(s *Survey) Effects {
 	if int(c.place.Partition) >= len(t.Partitions) {
 		return Effects{Problem: errors.New("the source does not have this partition")}
 	}
+	if t.Partitions[c.place.Partition].Leader.LeaderEpoch != c.place.Leader.LeaderEpoch {
+		c.shortAt = time.Time{} // the short log may have been that of a replaced leader
+	}
 	if c.place.Leader = t.Partitions[c.place.Partition].Leader; c.place.Leader.Broker == wire.NoBroker {
 		return Effects{Problem: errors.New("the partition has no leader at the source")}
 	}
@@ -151,7 +154,8 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 	if c.log.Last == nil {
 		c.began, c.state.Overdue = sent, false
 	}
-	return c.copy(a.Batches, c.state.Overdue || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention)
+	margin := min(deleteRetention/2, time.Minute) // the last mark may come from a leader that was already replaced
+	return c.copy(a.Batches, c.state.Overdue || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention-margin)
 }
 
 // compare looks for the last local batch in an answer.
@@ -170,7 +174,7 @@ func (c *Cursor) compare(a *Fetched) Effects {
 			return c.lastIsGone()
 		case !sameBatch(&h, c.log.Last):
 			return c.differs(c.log.Last.BaseOffset)
-		case !c.ownRecords():
+		case c.lastEpoch == wire.NoEpoch && !c.ownRecords(): // a known epoch also tells rewritten batches apart
 			c.lastEpoch = h.LeaderEpoch
 		}
 		c.step = Copying

@@ -163,6 +163,7 @@ func TestLateCursorStopsOnlyIfCompactionHasRemovedRecords(t *testing.T) {
 		"empty log":               {located(Partition{}, Log{}), batch(11, "c"), false},
 		"caught up meanwhile":     {caughtUp(10), batch(11, "c"), false},
 		"overdue":                 {copying(Partition{CaughtUp: Mark{start.Add(time.Hour), 10}, Overdue: true}), batch(11, "c"), true},
+		"within the margin":       {copying(Partition{CaughtUp: Mark{start.Add(time.Minute), 10}}), batch(11, "c"), true},
 		"log is behind that mark": {caughtUp(11), batch(11, "c"), true},
 	} {
 		e := feed(tc.cursor, answer(tc.batch), time.Hour)
@@ -205,6 +206,24 @@ func TestCursorStopsIfSourceStaysShorter(t *testing.T) {
 	}
 	equal(t, "compared epoch", report(c, 0).Compared, wire.NoEpoch)
 	says(t, "stop", short(time.Minute+shortPatience), "offsets 7 to 9")
+}
+
+func TestShortLogOfReplacedLeaderDoesNotStopCursor(t *testing.T) {
+	for elections, stop := range []string{"lost records", ""} {
+		c, s := copying(Partition{}), newScene()
+		c.Bounded(Bounds{End: 7}, start)
+		s.source.Leader.LeaderEpoch += wire.LeaderEpoch(elections)
+		c.Locate(s.survey)
+		says(t, "stop without the last batch", feed(c, answer(batch(12, "c")), 0).Stop.Why, stop)
+	}
+}
+
+func TestComparisonKeepsKnownEpochOfLastBatch(t *testing.T) {
+	c, other := copying(Partition{}), emptied(batch(8, "xy"))
+	record.SetLeaderEpoch(other, sourceEpoch+1)
+	c.Locate(newScene().survey)
+	feed(c, answer(other), 0)
+	equal(t, "epoch in the next fetch", c.Fetch().LastEpoch, sourceEpoch)
 }
 
 func TestReverseCursorNeverDiscardsOwnRecords(t *testing.T) {

@@ -135,6 +135,8 @@ func (r *Round) limit(t Local, partition int, progress Progress, now time.Time) 
 	switch {
 	case err != nil || partition >= len(source.Partitions):
 		return wire.NoOffset
+	case r.ReadAt.Before(state.Began): // the offsets may be those of an earlier topic with this name
+		return wire.NoOffset
 	case !t.ReadOnly():
 		return state.CaughtUp.End // the promotion offset
 	case agrees(p, &source.Partitions[partition]), p != nil && state.Stop.Why != "":

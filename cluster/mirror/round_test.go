@@ -25,6 +25,7 @@ func TestRoundCommitsNoOffsetAheadOfItsRecords(t *testing.T) {
 		"logs differ":            {func(s *scene) { s.state.Stop = Stop{Why: "lost", Differs: true} }, false, false, none},
 		"created again":          {func(s *scene) { s.survey.Topics[0].ID, s.report.LastStable = localID, 9 }, false, false, none},
 		"planned promotion":      {func(s *scene) { s.promote(start); s.progress = nil }, false, false, 12},
+		"began after the read":   {func(s *scene) { s.state.Began = start.Add(time.Second) }, false, false, none},
 		"a day later":            {func(s *scene) { s.promote(start.Add(-watchTime)) }, false, false, none},
 		"forced promotion":       {func(s *scene) { s.promote(time.Time{}) }, false, false, none},
 	} {
