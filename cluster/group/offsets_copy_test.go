@@ -32,6 +32,8 @@ func TestCopiedOffsetReplacesOnlyOlderCopy(t *testing.T) {
 		"reset at the source":           {func(_ *harness, q query) { q.Offsets[0].Offset = 5 }, copied, 5},
 		"late copy":                     {func(h *harness, q query) { q.ReadAt = h.now.Add(-time.Minute) }, pending, 10},
 		"clock was set back":            {func(h *harness, q query) { h.now = h.now.Add(-time.Hour); q.ReadAt = h.now }, copied, 20},
+		"only missing offsets":          {func(_ *harness, q query) { q.Missing = true }, pending, 10},
+		"missing offset":                {func(_ *harness, q query) { q.Missing, q.Offsets[0].Partition = true, 1 }, copied, 10},
 		"comparison":                    {func(_ *harness, q query) { q.Compare = true }, pending, 10},
 		"comparison of equal offsets":   {func(_ *harness, q query) { q.Compare, q.Offsets[0].Offset = true, 10 }, copied, 10},
 		"member without a commit":       {func(h *harness, _ query) { h.formGroup(1) }, copied, 20},

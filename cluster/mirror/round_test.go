@@ -61,3 +61,20 @@ func TestRoundNeedsEndsOfAllFollowedPartitions(t *testing.T) {
 		equal(t, name, wire.Code((&Round{Survey: s.survey}).Check(s.topics)), tc.want)
 	}
 }
+
+func TestRoundIsOutdatedIfSourceHasLostItsEnds(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*scene)
+		want   bool
+	}{
+		"growth":        {func(s *scene) { s.source.End++; s.addPartition(); s.addTopic() }, false},
+		"no end":        {func(s *scene) { s.source.Bounds = Bounds{Err: wire.OffsetNotAvailable} }, false},
+		"lower end":     {func(s *scene) { s.source.End-- }, true},
+		"lower epoch":   {func(s *scene) { s.source.Leader.LeaderEpoch-- }, true},
+		"created again": {func(s *scene) { s.survey.Topics[0].ID = localID }, true},
+	} {
+		later := newScene()
+		tc.change(later)
+		equal(t, name, (&Round{Survey: newScene().survey}).Outdated(later.survey), tc.want)
+	}
+}

@@ -37,6 +37,6 @@
 // tests are in package tiering.
 //
 // Start with world.go. Then read replica.go, which takes the place of the replica actor, and truth.go. The schedule and the
-// randomness are in package play. Package groups simulates Kafka's groups, package transactions simulates transactions, and
-// package shares simulates share groups.
+// randomness are in package play. Package groups simulates Kafka's groups, package transactions simulates transactions,
+// package shares simulates share groups, and package mirroring simulates mirrors.
 package sim

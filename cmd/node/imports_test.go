@@ -78,6 +78,7 @@ var mayImport = map[string][]string{
 	"cluster/sim/groups":              {"wire", "wire/rights/rightstest", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/backup", "cluster/sim/play"},
 	"cluster/sim/shares":              {"wire", "cluster/share", "cluster/sim/play"},
+	"cluster/sim/mirroring":           {"wire", "wire/record", "cluster/mirror", "cluster/metadata", "cluster/replica", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/balancing":           {},
 	"cluster/sim/tiering":             {},
 	"cluster/sim/play":                {},

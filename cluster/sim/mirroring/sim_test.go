@@ -1,0 +1,15 @@
+package mirroring
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/sim/playtest"
+)
+
+var simulator = playtest.Simulator[Profile, Stats]{Run: Run, Mutants: Mutants}
+
+func TestMirrorsKeepEveryInvariant(t *testing.T) { simulator.KeepsEveryInvariant(t) }
+
+func TestSimulationDetectsEveryMutant(t *testing.T) { simulator.DetectsEveryMutant(t) }
+
+func TestSeedGivesSameRunEachTime(t *testing.T) { simulator.GivesSameRunEachTime(t) }
