@@ -152,7 +152,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	c.Broker, err = Start(ctx, cfg, Dependencies{
 		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
 		Connections: twoConnections,
-		OpenSource:  func([]string, wire.MirrorLogin) (mirror.Source, error) { return &cl.source, nil },
+		OpenSource:  func([]string, wire.MirrorLogin, string) (mirror.Source, error) { return &cl.source, nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
 			return cmp.Or(cl.stores[url], cl.store), nil
 		},

@@ -76,7 +76,7 @@ func (t *MirroredTopic) fields(c *codec) {
 func (p *MirroredPartition) fields(c *codec) {
 	number(c, &p.Start, &p.End, &p.SourceEnd)
 	number(c, &p.Behind)
-	c.bool(&p.FirstCopy, &p.Stopped)
+	c.bool(&p.FirstCopy, &p.Stopped, &p.Restartable)
 	number(c, &p.OpenTransactions)
 	number(c, &p.Skipped)
 	text(c, &p.Problem)

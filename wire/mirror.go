@@ -144,8 +144,9 @@ type MirroredPartition struct {
 	OpenTransactions int32 // a forced promotion aborts them
 	Skipped          int64 // offsets that the source has deleted before they were copied
 
-	Problem string // why nothing is copied at the moment, or ""
-	Stopped bool   // the problem lasts until an operator acts
+	Problem     string // why nothing is copied at the moment, or ""
+	Stopped     bool   // the problem lasts until an operator acts
+	Restartable bool   // MirrorRestart ends the stop
 }
 
 // Lag returns the number of offsets that are not copied yet, or false if that is unknown.

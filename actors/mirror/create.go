@@ -27,7 +27,7 @@ func (ms *Mirrors) Create(ctx context.Context, q wire.CreateMirror) (wire.Mirror
 		return p.MirrorPlan, wire.Errorf(wire.InvalidRequest,
 			"this cluster checks no permissions, so copied ACLs would protect nothing: set authorizer.class.name first")
 	}
-	source, err := ms.Open(q.Source, q.Login)
+	source, err := ms.Open(q.Source, q.Login, "")
 	if err == nil {
 		defer source.Close()
 		err = p.plan(ctx, source, &command)

@@ -106,7 +106,7 @@ func (ms *Mirrors) source(id mirror.ID) (Source, error) {
 	if m == nil || ms.ctx.Err() != nil {
 		return nil, errors.New("the mirror was deleted, or the broker is stopping")
 	}
-	s, err := ms.Open(m.Source, m.Login)
+	s, err := ms.Open(m.Source, m.Login, m.ClusterID)
 	if err == nil {
 		ms.sources[id] = openSource{s, m}
 	}

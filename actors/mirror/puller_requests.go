@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -204,9 +203,6 @@ func (p *puller) fetch(broker wire.BrokerID, l *lane, sent time.Time) request {
 		now := p.Sys.Now()
 		return func(i int, one *pull) mirror.Effects {
 			a := &answers[i]
-			if i == 0 && !slices.ContainsFunc(answers, func(a mirror.Fetched) bool { return a.Err == nil }) {
-				p.doubtOthers(one, broker)
-			}
 			p.throttle(len(a.Batches), now)
 			if len(a.Batches) >= mirror.PartitionBytes/2 {
 				l.notBefore = time.Time{}
@@ -220,15 +216,6 @@ func (p *puller) fetch(broker wire.BrokerID, l *lane, sent time.Time) request {
 				one.problem, one.failures = nil, 0
 			}
 			return effects
-		}
-	}
-}
-
-// doubtOthers makes the partitions that were held back compare their logs too, after a whole fetch has failed.
-func (p *puller) doubtOthers(failed *pull, broker wire.BrokerID) {
-	for _, one := range p.pulls {
-		if one != failed && one.task() == (task{taskFetch, broker}) {
-			one.unread = true
 		}
 	}
 }

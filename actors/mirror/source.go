@@ -35,4 +35,5 @@ type Source interface {
 }
 
 // OpenSource returns a Source without connecting to it. Its error says what is wrong with the addresses or the login.
-type OpenSource func(addresses []string, login wire.MirrorLogin) (Source, error)
+// The Source refuses every cluster but that with the given id, unless the id is "".
+type OpenSource func(addresses []string, login wire.MirrorLogin, clusterID string) (Source, error)

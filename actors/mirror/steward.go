@@ -196,7 +196,7 @@ func (s *steward) finishRound(ctx context.Context, progress mirror.Progress) {
 		return
 	}
 	s.problems[ofCopying] = s.commit(ctx, s.round, topics, progress)
-	if len(s.problems[ofCopying])+len(s.problems[ofReading]) == 0 {
+	if len(s.problems[ofCopying])+len(s.problems[ofReading]) == 0 && !s.round.Precedes(topics) {
 		s.offsetsCopied = s.round.ReadAt
 	}
 	s.round = nil

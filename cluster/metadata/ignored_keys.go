@@ -213,7 +213,7 @@ var ignoredKeys = []IgnoredKeys{
 		Brokers: `transaction.two.phase.commit.enable`, Harmless: []string{"false"},
 	},
 	{
-		Reason: "Troupe cannot take over the metadata in ZooKeeper", Remedy: "remove it, and copy the topics with MirrorMaker",
+		Reason: "Troupe cannot take over the metadata in ZooKeeper", Remedy: "remove it, and copy the topics with a mirror or MirrorMaker",
 		Brokers: `zookeeper.metadata.migration.enable`, Harmless: []string{"false"},
 	},
 	{

@@ -59,6 +59,6 @@ func (p *Partition) Describe(now time.Time) wire.MirroredPartition {
 	return wire.MirroredPartition{
 		Start: wire.NoOffset, End: wire.NoOffset, SourceEnd: wire.NoOffset,
 		Behind: p.Behind(now), FirstCopy: p.CaughtUp.At.IsZero(),
-		Skipped: p.Skipped, Problem: p.Stop.Why, Stopped: p.Stop.Why != "",
+		Skipped: p.Skipped, Problem: p.Stop.Why, Stopped: p.Stop.Why != "", Restartable: p.Stop.Why != "",
 	}
 }

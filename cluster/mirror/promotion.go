@@ -8,8 +8,9 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// QuietTime is how long the source must get no records before a planned promotion.
-const QuietTime = 5 * time.Second
+// QuietTime is how long the source must get no records before a planned promotion. It is below the five seconds
+// after which franz-go repeats a refused batch, so that its producers wait only once.
+const QuietTime = 4 * time.Second
 
 // Reached says that the log of a partition was found complete up to an offset, in a local leader epoch.
 type Reached struct {

@@ -47,14 +47,14 @@ func TestPromotionWaitsForQuietSource(t *testing.T) {
 		err     error
 		waiting string
 	}{
-		{0, 20, nil, "no records for 5s"},
-		{5, 20, nil, "no records for 5s"},
-		{6, 20, nil, ""},
+		{0, 20, nil, "no records for 4s"},
+		{4, 20, nil, "no records for 4s"},
+		{5, 20, nil, ""},
 		{7, 20, wire.LeaderNotAvailable, "no known end"},
-		{12, 20, nil, "no records for 5s"},
+		{11, 20, nil, "no records for 4s"},
 		{13, 21, nil, "t/0 has got records"},
-		{18, 21, nil, "t/0 has got records"},
-		{19, 21, nil, ""},
+		{17, 21, nil, "t/0 has got records"},
+		{18, 21, nil, ""},
 	} {
 		s.source.Bounds, s.report.End = Bounds{LastStable: tc.end, End: tc.end, Err: tc.err}, tc.end
 		after := time.Duration(tc.second) * time.Second

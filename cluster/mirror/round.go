@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -117,6 +118,13 @@ func (r *Round) Commits(topics []Local, progress Progress, now time.Time) (commi
 		}
 	}
 	return commits
+}
+
+// Precedes reports whether a partition has begun after the round, which then leaves out its offsets.
+func (r *Round) Precedes(topics []Local) bool {
+	return slices.ContainsFunc(topics, func(t Local) bool {
+		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return r.ReadAt.Before(p.Began) })
+	})
 }
 
 // TakesOffsets reports whether the mirror copies the offsets of groups for a partition.

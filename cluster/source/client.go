@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -29,6 +30,9 @@ const (
 
 // Client reads a source. Any goroutine may call its methods.
 type Client struct {
+	// ClusterID is the only cluster that the client reads, unless it is "". It is set before the first call.
+	ClusterID string
+
 	seeds      []string
 	tls        *tls.Config // nil without TLS
 	mechanisms []sasl.Mechanism
@@ -211,6 +215,9 @@ func (c *Client) metadata(ctx context.Context, address string, q *kmsg.MetadataR
 		return nil, nil, errImpossible
 	}
 	cl := &cluster{id: *a.ClusterID, asked: address, brokers: make(map[wire.BrokerID]string, len(a.Brokers))}
+	if err := (&cluster{id: cmp.Or(c.ClusterID, cl.id)}).checkSame(cl); err != nil {
+		return nil, nil, err
+	}
 	for _, b := range a.Brokers {
 		if b.NodeID < 0 || b.Host == "" {
 			return nil, nil, errImpossible

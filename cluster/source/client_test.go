@@ -118,6 +118,14 @@ func TestOffsetsAndACLsComeOnlyFromSurveyedCluster(t *testing.T) {
 	expect(t, "cluster of the next survey", must(c.Survey(t.Context(), everything, false)).ClusterID, "other")
 }
 
+func TestClientWithClusterIDNeverTurnsToAnotherCluster(t *testing.T) {
+	_, c := startMock(t, kversion.Stable())
+	c.ClusterID = "expected"
+	_, err := c.Survey(t.Context(), everything, false)
+	expectError(t, "Survey", err, wire.InconsistentClusterID)
+	expectError(t, "Offsets", c.Offsets(t.Context(), []wire.GroupID{"a"}, false)[0].Err, wire.InconsistentClusterID)
+}
+
 func TestSilentSourceIsNamedWhenCallerGivesUp(t *testing.T) {
 	address := listen(t).Addr().String()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)

@@ -7,10 +7,11 @@ import (
 )
 
 // openMirrorSource is a mirror.OpenSource.
-func openMirrorSource(addresses []string, login wire.MirrorLogin) (mirror.Source, error) {
+func openMirrorSource(addresses []string, login wire.MirrorLogin, clusterID string) (mirror.Source, error) {
 	client, err := mirrorsource.Open(addresses, login)
 	if err != nil {
 		return nil, err
 	}
+	client.ClusterID = clusterID
 	return client, nil
 }

@@ -52,9 +52,9 @@ goes on deleting and compacting, so keep a pause shorter than its retention.ms a
 func newMirrorResume(bootstrap *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "resume NAME",
-		Short: "Continue a paused mirror, and try its stopped partitions again",
-		Long: `Resume continues a paused mirror. It also makes stopped partitions compare themselves with the source again. They stop
-again if the cause is still there.`,
+		Short: "Continue a paused mirror",
+		Long: `Resume continues a paused mirror. It also tries partitions again that have stopped at a batch which they could
+not read.`,
 		Example: "  troupe mirror resume old",
 		Args:    exactly("NAME"),
 		RunE:    runMirrorAction(bootstrap, wire.MirrorResume, "resumed"),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -83,7 +82,7 @@ func (r *mirrorRestart) plan(m *client.MirrorStatus) (changes []client.MirrorCha
 	for _, t := range readOnlyTopics(m, r.topics) {
 		change := client.MirrorChange{Name: m.Name, Action: wire.MirrorRestart, Topics: []string{t.Name}, Offset: wire.Offset(r.offset)}
 		for number, p := range t.Partitions {
-			if restartHelps(&p) && (len(r.partitions) == 0 || slices.Contains(r.partitions, int32(number))) {
+			if p.Restartable && (len(r.partitions) == 0 || slices.Contains(r.partitions, int32(number))) {
 				change.Partitions = append(change.Partitions, int32(number))
 				rows = append(rows, []string{t.Name, fmt.Sprint(number), storedOffsets(&p)})
 			}
@@ -93,12 +92,6 @@ func (r *mirrorRestart) plan(m *client.MirrorStatus) (changes []client.MirrorCha
 		}
 	}
 	return changes, rows
-}
-
-// restartHelps reports whether the cause of a stop recommends this command. The controller ignores a restart after other
-// stops, such as that of a topic which the source has deleted.
-func restartHelps(p *wire.MirroredPartition) bool {
-	return p.Stopped && strings.Contains(p.Problem, "troupe mirror restart")
 }
 
 func storedOffsets(p *wire.MirroredPartition) string {

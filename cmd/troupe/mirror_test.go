@@ -81,7 +81,7 @@ func oldMirror(state wire.MirrorState, partitions ...wire.MirroredPartition) wir
 }
 
 func lostAt(offset int) wire.MirroredPartition {
-	return wire.MirroredPartition{Start: 2, End: 9, Stopped: true, Problem: fmt.Sprintf("lost offset %d: troupe mirror restart", offset)}
+	return wire.MirroredPartition{Start: 2, End: 9, Stopped: true, Restartable: true, Problem: fmt.Sprintf("lost offset %d: troupe mirror restart", offset)}
 }
 
 func TestMirrorCreateSendsItsFlagsAndAsksBeforeReverse(t *testing.T) {

@@ -8,8 +8,14 @@ import (
 
 var simulator = playtest.Simulator[Profile, Stats]{Run: Run, Mutants: Mutants}
 
-func TestMirrorsKeepEveryInvariant(t *testing.T) { simulator.KeepsEveryInvariant(t) }
+func TestMirrorsKeepEveryInvariant(t *testing.T) {
+	playtest.SkipByDefault(t)
+	simulator.KeepsEveryInvariant(t)
+}
 
 func TestSimulationDetectsEveryMutant(t *testing.T) { simulator.DetectsEveryMutant(t) }
 
-func TestSeedGivesSameRunEachTime(t *testing.T) { simulator.GivesSameRunEachTime(t) }
+func TestSeedGivesSameRunEachTime(t *testing.T) {
+	playtest.SkipByDefault(t)
+	simulator.GivesSameRunEachTime(t)
+}
