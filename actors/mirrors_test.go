@@ -383,3 +383,21 @@ func TestMirrorKeepsItsRateAndOutlivesPanicOfPuller(t *testing.T) {
 		}
 	})
 }
+
+func TestMistakesAreNamedBeforeAnyProducerHasToStop(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		old.smallTopic(1)
+		cl.smallTopic(1)
+		plan := cl.createMirror(wire.MirrorConfig{Topics: []string{"orders", "unknown-topic"}, Groups: []string{"unknown-group"}})
+		if notes := strings.Join(plan.Notes, ";"); !strings.Contains(notes, "by: unknown-topic") || !strings.Contains(notes, "by: unknown-group") {
+			t.Errorf("notes = %q, want both patterns that select nothing", notes)
+		}
+		for _, want := range []string{"another topic with this name", "--force"} {
+			err := cl.any().ChangeMirror(t.Context(), wire.ChangeMirror{Name: "m", Action: wire.MirrorPromote})
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("promotion = %v, want a refusal with %q", err, want)
+			}
+			cl.source.cluster.Store(nil)
+		}
+	})
+}

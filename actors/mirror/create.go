@@ -40,7 +40,8 @@ func (ms *Mirrors) Create(ctx context.Context, q wire.CreateMirror) (wire.Mirror
 	case q.DryRun:
 		return p.MirrorPlan, nil
 	case len(p.Missing) > 0:
-		return p.MirrorPlan, wire.Errorf(wire.InvalidRequest, "the login lacks permissions at the source: %s", strings.Join(shortened(p.Missing), "; "))
+		return p.MirrorPlan, wire.Errorf(wire.InvalidRequest,
+			"the login lacks permissions at the source: %s; grant them, or select fewer topics and groups", strings.Join(shortened(p.Missing), "; "))
 	}
 	if err := ms.Controller.AskForError(ctx, command); err != nil {
 		return p.MirrorPlan, err
@@ -90,6 +91,7 @@ func (p *planner) plan(ctx context.Context, source Source, command *metadata.Cre
 	if p.ACLs, p.Quotas = len(access.ACLs), len(access.Quotas); err != nil && len(p.Missing) == 0 {
 		return err
 	}
+	p.noteMistakes()
 	p.noteUsers(ctx, source)
 	return nil
 }
@@ -127,6 +129,31 @@ func (p *planner) planTopics() {
 	}
 	if p.Notes = append(p.Notes, shortened(notes)...); len(p.Topics) == 0 {
 		p.note("the source has no topic yet that fits the patterns, and that the login may describe")
+	}
+}
+
+// noteMistakes adds what the operator may not have meant.
+func (p *planner) noteMistakes() {
+	m, names := p.mirror, make([]string, len(p.Topics))
+	for i, t := range p.Topics {
+		names[i] = t.Name
+	}
+	if unmatched := mirror.Unmatched(m.Topics, names); len(unmatched) > 0 && len(names) > 0 {
+		p.note("no topic is selected by: %s", strings.Join(shortened(unmatched), ", "))
+	}
+	if unmatched := mirror.Unmatched(m.Groups, p.Groups); len(unmatched) > 0 {
+		p.note("no group with offsets for these topics is selected by: %s", strings.Join(shortened(unmatched), ", "))
+	}
+	if m.Reverse {
+		p.note("if the source still mirrors these topics from here, neither cluster can write them: \"troupe mirror promote %s\" ends that", m.Name)
+	}
+	if old := p.image.Mirror(m.ID); old != nil {
+		if !slices.Equal(old.Topics, m.Topics) || !slices.Equal(old.ExcludeTopics, m.ExcludeTopics) {
+			p.note("this replaces the topics %q and the excluded topics %q", old.Topics, old.ExcludeTopics)
+		}
+		if old.BytesPerSecond > 0 && m.BytesPerSecond == 0 {
+			p.note("this removes the throttle of %d bytes per second", old.BytesPerSecond)
+		}
 	}
 }
 

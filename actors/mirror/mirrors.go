@@ -81,10 +81,14 @@ func (ms *Mirrors) ImageChanged(before, image *metadata.Local) {
 
 // Change carries out an action of an operator.
 func (ms *Mirrors) Change(ctx context.Context, q wire.ChangeMirror) error {
-	if _, err := ms.Sys.Image.Load().MirrorByName(q.Name); err != nil {
+	m, err := ms.Sys.Image.Load().MirrorByName(q.Name)
+	if err == nil && q.Action == wire.MirrorPromote && m.State == wire.MirrorFollowing {
+		err = ms.checkHold(ctx, m, len(q.Topics) == 0)
+	}
+	if err != nil {
 		return err
 	}
-	err := ms.Controller.AskForError(ctx, metadata.ChangeMirror{ChangeMirror: q})
+	err = ms.Controller.AskForError(ctx, metadata.ChangeMirror{ChangeMirror: q})
 	if q.Action == wire.MirrorDelete && len(q.Topics) == 0 && errors.Is(err, wire.ResourceNotFound) {
 		err = nil // the command was repeated
 	}
@@ -92,6 +96,28 @@ func (ms *Mirrors) Change(ctx context.Context, q wire.ChangeMirror) error {
 		ms.Sys.Logger.Info("mirror changed", "mirror", q.Name, "action", q.Action)
 	}
 	return err
+}
+
+// checkHold refuses a planned promotion that could not end, before the operator stops any producer for it.
+func (ms *Mirrors) checkHold(ctx context.Context, m *mirror.Mirror, all bool) error {
+	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
+	defer cancel()
+	image := ms.Sys.Image.Load()
+	source, err := ms.source(m.ID)
+	var s *mirror.Survey
+	if err == nil {
+		s, err = survey(ctx, source, m, func(topic string) bool { return all && m.Selects(topic) }, false)
+	}
+	if err != nil {
+		return wire.Errorf(wire.InvalidRequest, "%s; if the source is gone, promote with --force", mirror.Text(err))
+	}
+	for i := range s.Topics {
+		t, _, _ := metadata.NewSourceTopic(&s.Topics[i])
+		if _, err := image.WouldSync(m, &t); errors.Is(err, wire.TopicAlreadyExists) || errors.Is(err, wire.InvalidTopic) {
+			return wire.Errorf(wire.InvalidRequest, "topic %.300s of the source is not mirrored: %s", t.Name, mirror.Text(err))
+		}
+	}
+	return nil
 }
 
 // source returns the client of a mirror's source.

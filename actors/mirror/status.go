@@ -127,10 +127,13 @@ func (ms *Mirrors) Known() wire.MirrorList { return *ms.known.Load() }
 func (ms *Mirrors) Warnings() (warnings []string) {
 	for _, m := range ms.Known().Mirrors {
 		stopped := slices.IndexFunc(m.Mirrored, func(t wire.MirroredTopic) bool { return t.Totals().Stopped > 0 })
-		if stopped >= 0 {
+		switch {
+		case stopped >= 0:
 			warnings = append(warnings, fmt.Sprintf("mirror %s has stopped copying topic %s: \"troupe mirror status\" shows why",
 				m.Name, m.Mirrored[stopped].Name))
-		} else if len(m.Problems) > 0 {
+		case m.Paused && !m.Finished:
+			warnings = append(warnings, fmt.Sprintf("mirror %s is paused: \"troupe mirror resume %[1]s\" continues it", m.Name))
+		case len(m.Problems) > 0:
 			warnings = append(warnings, fmt.Sprintf("mirror %s has a problem: \"troupe mirror status\" shows it", m.Name))
 		}
 	}

@@ -247,13 +247,13 @@ func (c *Cursor) Bounded(b Bounds, now time.Time) Effects {
 }
 
 func (c *Cursor) differs(at wire.Offset) Effects {
-	cause := "the source has lost records"
+	cause, groups := "the source has lost records", "; then reset the groups that have read them here"
 	if c.ownRecords() {
-		cause = "this cluster has records that were not copied before the failover"
+		cause, groups = "this cluster has records that were not copied before the failover", ""
 	}
-	return c.stop(true, "%s, at least the offsets %d to %d: keep them with \"troupe mirror promote --force\", "+
-		"or save them, copy the partition again with \"troupe mirror restart\", and reset the groups that have read them here",
-		cause, max(at, 0), c.log.End-1)
+	return c.stop(true, "%s, at least the offsets %d to %d: keep them with \"troupe mirror promote NAME TOPIC --force\", "+
+		"or save them and copy the partition again with \"troupe mirror restart\"%s",
+		cause, max(at, 0), c.log.End-1, groups)
 }
 
 func (c *Cursor) unreadable(err error) Effects {

@@ -60,6 +60,13 @@ func (m *Mirror) CheckCluster(s *Survey) error {
 		s.ClusterID, m.ClusterID)
 }
 
+// Unmatched returns the patterns that fit none of some names.
+func Unmatched(patterns, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(patterns), func(p string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return matches(p, name) })
+	})
+}
+
 func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, name) })
 }

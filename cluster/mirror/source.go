@@ -43,12 +43,12 @@ func (s *Survey) Find(name string, id wire.TopicID) (*SourceTopic, error) {
 	switch {
 	case !found:
 		return nil, wire.Errorf(wire.UnknownTopicID, "the source has deleted the topic, or the login may no longer describe it: "+
-			"keep the records with \"troupe mirror promote --force\", or delete the topic here")
+			"keep the records with \"troupe mirror promote NAME TOPIC --force\", or delete the topic here")
 	case s.Topics[i].Err != nil:
 		return nil, s.Topics[i].Err
 	case s.Topics[i].ID != id:
 		return nil, wire.Errorf(wire.UnknownTopicID, "the source has deleted the topic and created it again: "+
-			"keep the old records with \"troupe mirror promote --force\", or delete the topic here to mirror the new one")
+			"keep the old records with \"troupe mirror promote NAME TOPIC --force\", or delete the topic here to mirror the new one")
 	}
 	return &s.Topics[i], nil
 }
