@@ -174,6 +174,24 @@ func TestPlannedPromotionWaitsForSourceAndRecognisesRepeatedBatch(t *testing.T) 
 	})
 }
 
+func TestOneTopicIsPromotedWhileAnotherStillFollows(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders, busy := old.smallTopic(1), old.any().topic("busy", 1)
+		cl.createMirror(wire.MirrorConfig{})
+		cl.changeMirror(wire.MirrorPromote, "orders")
+		cl.awaitMirror("only the named topic is promoted", func(s *wire.MirrorStatus) bool {
+			old.putAll(busy, "x")
+			return s.Mirrored[0].State == wire.MirrorFollowing && s.Mirrored[1].State == wire.MirrorPromoted && !s.Finished
+		})
+		cl.putAll(orders, "a")
+		cl.any().DeleteTopics(t.Context(), []wire.TopicRef{{ID: orders}})
+		time.Sleep(12 * time.Second) // virtual time
+		if _, exists := cl.any().View().Topic("orders"); exists {
+			t.Error("the promoted topic is mirrored again after its deletion, want it to stay deleted")
+		}
+	})
+}
+
 func TestForcedPromotionAbortsOpenTransactionsAndSendsClientsBack(t *testing.T) {
 	withTwoClusters(t, 3, func(t *testing.T, old, cl *cluster) {
 		before := newTxnClient(t, "local", wire.TransactionV2, cl.any).identity.Producer
@@ -292,7 +310,7 @@ func TestOtherClusterAndRecreatedTopicStopMirror(t *testing.T) {
 }
 
 func TestMirrorThatHasMissedTombstoneStopsAndCopiesCompactedTopicAgain(t *testing.T) {
-	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+	withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "5000", "min.cleanable.dirty.ratio", "0")
 		old.putAll(orders, "kept deleted")
 		cl.createMirror(wire.MirrorConfig{})

@@ -26,7 +26,7 @@ func continuation(answer []byte, end wire.Offset, epoch wire.LeaderEpoch) (r run
 		}
 		switch begun := len(r.batches) > 0; {
 		case errors.Is(err, record.ErrTruncated), begun && (err != nil || h.BaseOffset < end):
-			return r, nil
+			return r, nil //nolint:nilerr // the next fetch begins with this batch
 		case err != nil:
 			return run{first: h.BaseOffset}, err
 		case h.NextOffset() <= end:

@@ -53,7 +53,7 @@ func newClusterRemoveBroker(std streams, bootstrap *string) *cobra.Command {
 	set.BoolVar(&f.cancel, "cancel", false, "cancel a removal, and keep the broker")
 	set.BoolVar(&f.dryRun, "dry-run", false, "show what would move where, and change nothing")
 	set.BoolVar(&f.asJSON, "json", false, "with --dry-run, write JSON as \"troupe cluster balance --json\" does")
-	sizeFlag(set, &f.throttle, "throttle", 0, "maximum `bytes` a second that the whole removal copies, as in 20MB")
+	throttleFlag(set, &f.throttle, "maximum `bytes` a second that the whole removal copies, as in 20MB")
 	timeoutFlag(set, &f.timeout, time.Hour)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		number, err := strconv.ParseInt(args[0], 10, 32)

@@ -26,10 +26,9 @@ func (v *durationValue) Set(text string) error {
 	return err
 }
 
-// sizeFlag adds a flag for a number of bytes, such as 20MB.
-func sizeFlag(set *pflag.FlagSet, to *int64, name string, preset int64, usage string) {
-	*to = preset
-	set.Var((*sizeValue)(to), name, usage)
+// throttleFlag adds --throttle, a number of bytes a second, such as 20MB.
+func throttleFlag(set *pflag.FlagSet, to *int64, usage string) {
+	set.Var((*sizeValue)(to), "throttle", usage)
 }
 
 type sizeValue int64

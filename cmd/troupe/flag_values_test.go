@@ -13,7 +13,7 @@ func TestFlagsAcceptTimesAndSizesWithUnits(t *testing.T) {
 	var throttle int64
 	set := pflag.NewFlagSet("test", pflag.ContinueOnError)
 	durationFlag(set, &timeout, "timeout", time.Minute, "")
-	sizeFlag(set, &throttle, "throttle", 0, "")
+	throttleFlag(set, &throttle, "")
 	if err := set.Parse([]string{"--timeout=2d", "--throttle=20MB"}); err != nil || timeout != 48*time.Hour || throttle != 20<<20 {
 		t.Errorf("timeout = %v, throttle = %d, error %v, want 48h and 20 MiB", timeout, throttle, err)
 	}

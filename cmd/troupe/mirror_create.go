@@ -52,7 +52,7 @@ not begin with two underscores. --dry-run exits with 1 if a permission is missin
 	set.StringSliceVar(&f.ExcludeGroups, "exclude-groups", nil, "leave out the groups that match these `patterns`")
 	set.BoolVar(&f.ACLs, "acls", false, "copy the ACLs too")
 	set.BoolVar(&f.Quotas, "quotas", false, "copy the quotas too")
-	sizeFlag(set, &f.BytesPerSecond, "throttle", 0, "maximum `bytes` a second that each broker fetches, as in 20MB; 0 for no limit")
+	throttleFlag(set, &f.BytesPerSecond, "maximum `bytes` a second that each broker fetches, as in 20MB; 0 for no limit")
 	set.BoolVar(&f.Reverse, "reverse", false, "make the local topics read-only that the source has copied, and follow them")
 	set.BoolVar(&f.Replace, "replace", false, "replace all flags and the login of an existing mirror")
 	set.BoolVar(&f.DryRun, "dry-run", false, "show what would be copied and what is missing, and change nothing")

@@ -70,7 +70,7 @@ func newTopicReassign(std streams, bootstrap *string) *cobra.Command {
 	set.BoolVar(&f.cancel, "cancel", false, "cancel the reassignments that have not ended")
 	set.BoolVar(&f.dryRun, "dry-run", false, "show the plan, and move nothing")
 	set.IntVar(&f.atOnce, "at-once", 10, "maximum `number` of partitions that move at the same time")
-	sizeFlag(set, &f.throttle, "throttle", 0, "maximum `bytes` a second from each broker to new replicas, as in 20MB; 0 for no limit")
+	throttleFlag(set, &f.throttle, "maximum `bytes` a second from each broker to new replicas, as in 20MB; 0 for no limit")
 	yesFlag(set, &f.yes)
 	timeoutFlag(set, &f.timeout, time.Hour)
 	cmd.RunE = func(cmd *cobra.Command, names []string) error {

@@ -78,10 +78,13 @@ func losing(p *Profile) {
 }
 func recreating(p *Profile) { p.Recreate, p.Outage = true, true }
 func retaining(p *Profile)  { p.Retain, p.Outage, p.LocalElections, p.Stall = true, true, true, true }
-func forcing(p *Profile)    { p.Force, p.Transactions, p.LocalElections, p.Late = true, true, true, true }
 func founded(p *Profile)    { p.Upgraded = false }
 func upgraded(p *Profile)   { p.Upgraded = true }
 func stalling(p *Profile)   { p.Hold, p.Stall, p.Grow, p.Force = true, true, true, false }
+
+func forcing(p *Profile) {
+	p.Force, p.Transactions, p.LocalElections, p.Late = true, true, true, true
+}
 
 func straggling(p *Profile) {
 	p.Hold, p.Stragglers, p.SourceElections, p.Jump, p.Force, p.Move, p.Faults = true, true, true, true, false, false, time.Minute

@@ -188,7 +188,7 @@ func (r *localReplica) read(position wire.Offset, lastEpoch wire.LeaderEpoch) ([
 	case r.w.mutant == FollowerIgnoresPromotion && !r.leads:
 		epoch = r.epoch
 	}
-	next := position
+	var next wire.Offset
 	switch {
 	case lastEpoch != wire.NoEpoch && r.endOf(epoch) < position:
 		next = r.endOf(epoch)
