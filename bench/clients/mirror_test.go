@@ -41,6 +41,7 @@ func (a *application) groups() []*movingGroup {
 func TestClientsMoveFromKafkaWithMirrorWhileBrokersAreKilled(t *testing.T) {
 	skipWithBootstrap(t)
 	m := &move{mirrorBed: startMirrorBed(t)}
+	m.step("let Kafka compact a topic", m.writeCompacted)
 	m.step("write a history", m.writeHistory)
 	m.step("create the mirror", func() { m.mustRun("create", "old", "--source", m.kafka.Kafka()) })
 	m.step("kill the first brokers", func() { m.kill(0, func() {}) })
@@ -81,7 +82,6 @@ func (m *move) each(do func(*application)) func() {
 
 func (m *move) writeHistory() {
 	m.createTopic(ledgerTopic, movedPartitions, map[string]*string{"retention.ms": new("86400000"), "compression.type": new("lz4")})
-	m.writeCompacted()
 	for _, k := range kinds {
 		if !slices.Contains([]string{"franz-go", "java", "confluent-kafka"}, k.name) {
 			continue
