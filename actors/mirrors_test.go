@@ -40,6 +40,7 @@ func TestMirrorKeepsOffsetsAndTransactionsThroughElectionsOnBothSides(t *testing
 }
 
 func TestNewTopicsPartitionsAndSettingsFollowAndClientsChangeNothing(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		ctx, resource := t.Context(), wire.ConfigResource{Type: wire.ConfigTopic, Name: "orders"}
 		cl.createMirror(wire.MirrorConfig{ExcludeTopics: []string{"own-*"}})
@@ -117,6 +118,7 @@ func TestGroupGetsItsOffsetsAfterTheirRecordsUntilItCommitsHere(t *testing.T) {
 }
 
 func TestNewGroupGetsAnOffsetWhileOnePartitionHoldsUpTheRounds(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1)
 		old.putAll(orders, "a b")
@@ -175,6 +177,7 @@ func TestPlannedPromotionWaitsForSourceAndRecognisesRepeatedBatch(t *testing.T) 
 }
 
 func TestOneTopicIsPromotedWhileAnotherStillFollows(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		orders, busy := old.smallTopic(1), old.any().topic("busy", 1)
 		cl.createMirror(wire.MirrorConfig{})
@@ -231,6 +234,7 @@ func TestForcedPromotionAbortsOpenTransactionsAndSendsClientsBack(t *testing.T) 
 }
 
 func TestPartitionRestartsOnAllReplicasWhenRetentionHasPassedPausedMirror(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 3, func(t *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1)
 		p := newTxnClient(t, "a", wire.TransactionV2, old.any)
@@ -310,6 +314,7 @@ func TestOtherClusterAndRecreatedTopicStopMirror(t *testing.T) {
 }
 
 func TestMirrorThatHasMissedTombstoneStopsAndCopiesCompactedTopicAgain(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "5000", "min.cleanable.dirty.ratio", "0")
 		old.putAll(orders, "kept deleted")
@@ -330,6 +335,7 @@ func TestMirrorThatHasMissedTombstoneStopsAndCopiesCompactedTopicAgain(t *testin
 }
 
 func TestReverseMirrorBringsOldClusterBack(t *testing.T) {
+	slow.Test(t)
 	for _, uncopied := range []string{"", "u", "u v w x"} {
 		withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 			orders := old.smallTopic(1)
@@ -385,6 +391,7 @@ func TestACLsAndQuotasFollowUntilPromotionBegins(t *testing.T) {
 }
 
 func TestMirrorKeepsItsRateAndOutlivesPanicOfPuller(t *testing.T) {
+	slow.Test(t)
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1)
 		for range 100 {
