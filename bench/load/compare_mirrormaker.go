@@ -18,9 +18,9 @@ import (
 // compares both directions with a copy between two clusters of Apache Kafka.
 func mirrorMakerScenario() scenario {
 	return comparisonScenario(scenario{
-		name: "mirrormaker", short: "Copy a topic with MirrorMaker 2 into and out of Troupe and Apache Kafka",
+		name: "mirror", short: "Copy a topic with MirrorMaker 2 into and out of Troupe and Apache Kafka",
 		long:    "MirrorMaker 2 and Apache Kafka come from Maven Central. The scenario needs Java 17 and Maven.",
-		example: "mirrormaker --only into",
+		example: "mirror --only into",
 	}, 3, func(ctx context.Context, b *bench) ([]comparison, error) {
 		built, err := b.buildWithKafka(ctx)
 		if err != nil {

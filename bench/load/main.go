@@ -7,7 +7,7 @@
 //	clients       compares how much CPU time client libraries need                        compare_clients.go
 //	transactions  measures the cost of transactions, and compares them with Kafka's       compare_transactions.go
 //	security      measures the cost of encryption, logins and ACLs                        compare_security.go
-//	mirrormaker   compares how fast MirrorMaker 2 copies to and from Troupe and Kafka     compare_mirrormaker.go
+//	mirror        compares how fast MirrorMaker 2 copies to and from Troupe and Kafka     compare_mirrormaker.go
 //	shares        compares how fast share groups process records on Troupe and Kafka      compare_shares.go
 //	streams       measures a Kafka Streams application on Troupe and on Kafka             compare_streams.go
 //	side-by-side  compares Troupe with the minimal broker in bench/floor                  compare_floor.go
@@ -19,7 +19,7 @@
 //	balance       measures how a cluster gives a new broker its share                     balance.go
 //	backup        measures speed, memory and requests of backups and restores             backup.go
 //	tiering       measures reads, latency, new replicas and memory with tiered storage    tiering.go
-//	mirror        measures first copy, lag and promotion of a mirror of Apache Kafka      mirror.go
+//	migration     measures first copy, lag and promotion of a mirror of Apache Kafka      mirror.go
 //	kill          checks that a killed broker loses no acknowledged record                kill.go
 //	join          checks that brokers that start together form one cluster                join.go
 //	mutants       checks that the command troupe chaos finds deliberate bugs in Troupe    mutants.go

@@ -14,7 +14,7 @@ import (
 	troupe "github.com/troupe-mq/troupe/wire/client"
 )
 
-// mirrorSizes has the flags of the scenario "mirror".
+// mirrorSizes has the flags of the scenario "migration".
 type mirrorSizes struct {
 	rounds           int
 	megabytes        int64
@@ -29,7 +29,7 @@ const (
 
 func mirrorScenario() scenario {
 	var z mirrorSizes
-	s := figuresScenario("mirror", "Measure a mirror of Apache Kafka", []measurement{
+	s := figuresScenario("migration", "Measure a mirror of Apache Kafka", []measurement{
 		{"copy", "rate and CPU time of the first copy, compared with MirrorMaker 2", withSource(z.measureCopy)},
 		{"lag", "time from the source's acknowledgement to a consumer at Troupe, at 2,000 records/s", withSource(z.measureLag)},
 		{"promotion", "pause of producers at a planned promotion", withSource(z.measurePromotion)},
