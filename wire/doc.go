@@ -29,7 +29,7 @@
 //	reports        report.go: traffic, disks, topics and groups; disk_growth.go, disk_advice.go: when a disk is full,
 //	               and how to repair it; explain.go: why a partition has a problem, or a group is behind; browse.go:
 //	               records that the console shows; events.go: failures, elections and rebalances; figures.go: the
-//	               values of metrics; actors.go: the actors of each broker
+//	               values of metrics; actors.go: the actors of each broker; trend.go: the last hour of a topic or group
 //	listeners      backend.go: what a broker does for the clients of all protocols; hosts.go: addresses of clients;
 //	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
 //	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file

@@ -71,6 +71,8 @@ const (
 	// The kinds for mirrors are only used within a Forward.
 	KindMirrorProgress Kind = 108
 	KindCopyOffsets    Kind = 109
+
+	KindTrend Kind = 110 // only within a Forward
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader
