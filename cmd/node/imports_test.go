@@ -46,6 +46,7 @@ var mayImport = map[string][]string{
 	"wire/console":           {"wire", "wire/amount", "wire/record", "wire/rights", "wire/sasl"},
 	"wire/peer":              {"wire"},
 	"wire/certs":             {"wire"},
+	"wire/jsonl":             {"wire/record"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
 	"storage":                         {"wire", "wire/record"},
