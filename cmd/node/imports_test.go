@@ -46,6 +46,8 @@ var mayImport = map[string][]string{
 	"wire/console":           {"wire", "wire/amount", "wire/record", "wire/rights", "wire/sasl"},
 	"wire/peer":              {"wire"},
 	"wire/certs":             {"wire"},
+	"wire/schema":            {"wire/record"},
+	"wire/schema/schematest": {},
 	"wire/jsonl":             {"wire/record"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 

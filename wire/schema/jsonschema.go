@@ -1,0 +1,129 @@
+package schema
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// jsonSchema validates values when it encodes them. Decoding needs no schema, and shows invalid values, too.
+type jsonSchema struct {
+	files    []File
+	compiled func() (*jsonschema.Schema, error)
+
+	mu    sync.Mutex // held during a validation
+	steps int        // left for the validation
+}
+
+func newJSONSchema(files []File) *jsonSchema {
+	s := &jsonSchema{files: files}
+	s.compiled = sync.OnceValues(s.compile)
+	return s
+}
+
+func (s *jsonSchema) compile() (_ *jsonschema.Schema, err error) {
+	defer guard(&err)
+	const location = "schema:///(schema)"
+	document, err := parseDocument(s.files[0].Text)
+	if err != nil {
+		return nil, err
+	}
+	if root, _ := document.(map[string]any); root["type"] == "record" {
+		return nil, errors.New("this is an Avro schema, so the name of its file must end in .avsc")
+	}
+	compiler := jsonschema.NewCompiler()
+	compiler.DefaultDraft(jsonschema.Draft7) // as in Confluent's serializers
+	compiler.UseLoader(&jsonLoader{files: s.files})
+	compiler.AssertVocabs()
+	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
+		URL:     "schema:///steps",
+		Compile: func(*jsonschema.CompilerContext, map[string]any) (jsonschema.SchemaExt, error) { return s, nil },
+	})
+	if err := compiler.AddResource(location, document); err != nil {
+		return nil, err
+	}
+	return compiler.Compile(location)
+}
+
+// Validate counts the steps of a validation: the library calls it for each subschema. The library cannot be stopped
+// other than by a panic, which Encode recovers.
+func (s *jsonSchema) Validate(*jsonschema.ValidatorContext, any) {
+	if s.steps--; s.steps < 0 {
+		panic(errTooHard)
+	}
+}
+
+// jsonLoader resolves each $ref among the given files. It replaces the loader of the library, which reads from disk.
+type jsonLoader struct {
+	files []File
+	loads int // a relative $ref can lead to one file under ever new addresses
+}
+
+func (l *jsonLoader) Load(address string) (any, error) {
+	if l.loads++; l.loads > maxReferences {
+		return nil, fmt.Errorf("the schema has more than %d references", maxReferences)
+	}
+	if plain, err := url.PathUnescape(address); err == nil {
+		address = plain
+	}
+	if file, ok := findFile(l.files, address); ok {
+		return parseDocument(file.Text)
+	}
+	for _, file := range l.files {
+		document, err := parseDocument(file.Text)
+		if root, _ := document.(map[string]any); err != nil || root["$id"] == address {
+			return document, err
+		}
+	}
+	return nil, errNoReference(strings.TrimPrefix(address, "schema:///"))
+}
+
+func (*jsonSchema) decode(dst, payload []byte) ([]byte, error) {
+	out, err := appendCompact(dst, payload)
+	if err != nil || !slices.ContainsFunc(payload, func(c byte) bool { return c > '~' }) {
+		return out, err
+	}
+	o := output{out: out[:len(dst)]}
+	err = o.putEscaped(bytes.Clone(out[len(dst):]), false)
+	return o.out, err
+}
+
+func (s *jsonSchema) encode(dst, text []byte) ([]byte, error) {
+	compiled, err := s.compiled()
+	if err != nil {
+		return nil, err
+	}
+	value, err := parseUnordered(text)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkTree(value, maxDepth); err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.steps = maxSteps(text)
+	err = compiled.Validate(value)
+	if invalid, ok := errors.AsType[*jsonschema.ValidationError](err); ok && len(invalid.Causes) > 0 {
+		err = invalid.Causes[0]
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the value does not match the JSON Schema: %w", err)
+	}
+	return appendCompact(dst, text)
+}
+
+func appendCompact(dst, text []byte) ([]byte, error) {
+	buffer := bytes.NewBuffer(dst)
+	if err := json.Compact(buffer, text); err != nil {
+		return nil, fmt.Errorf("not JSON: %w", err)
+	}
+	return buffer.Bytes(), nil
+}

@@ -1,0 +1,110 @@
+package schema
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// standardImports resolves only google/protobuf/*.proto, from descriptors inside the program.
+var standardImports = protocompile.WithStandardImports(protocompile.CompositeResolver{})
+
+var errLongNames = errors.New("the schema is nested too deeply, or its names are too long")
+
+// levelBytes is what a level of nesting adds to the length of a name, so that maxNameBytes also bounds the depth.
+const levelBytes = 16
+
+// compileProtobuf returns the first message of the first file.
+func compileProtobuf(files []File) (*protoMessage, error) {
+	var readBytes atomic.Int64 // several imports can find the same file
+	resolve := func(name string) (protocompile.SearchResult, error) {
+		if name == files[0].Name {
+			return protoSource(name, files[0].Text)
+		}
+		if standard, err := standardImports.FindFileByPath(name); err == nil {
+			return standard, nil
+		}
+		file, found := findFile(files[1:], name)
+		if text, ok := builtInProtos[name]; ok && !strings.HasSuffix(file.Name, name) {
+			return protocompile.SearchResult{Source: strings.NewReader(`syntax = "proto3"; ` + text)}, nil
+		}
+		if !found {
+			return protocompile.SearchResult{}, errNoReference(name)
+		}
+		if readBytes.Add(int64(len(file.Text))) > MaxBytes {
+			return protocompile.SearchResult{}, fmt.Errorf("the imports have more than %d bytes", MaxBytes)
+		}
+		return protoSource(name, file.Text)
+	}
+	compiler := protocompile.Compiler{Resolver: protocompile.ResolverFunc(resolve), MaxParallelism: 1}
+	compiled, err := compiler.Compile(context.Background(), files[0].Name)
+	if err != nil {
+		return nil, err
+	}
+	if compiled[0].Messages().Len() == 0 {
+		return nil, errors.New("the schema defines no message")
+	}
+	set, err := newProtoSet(compiled[0])
+	if err != nil {
+		return nil, err
+	}
+	return set.messages[set.root.Messages().Get(0).FullName()], nil
+}
+
+// protoSource accepts the text of a .proto file, or its descriptor in base64, as some serializers register it.
+func protoSource(name, text string) (protocompile.SearchResult, error) {
+	var descriptor descriptorpb.FileDescriptorProto
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) != nil {
+		return protocompile.SearchResult{Source: strings.NewReader(text)}, checkProtoText(text)
+	}
+	descriptor.Name, descriptor.Service = &name, nil
+	return protocompile.SearchResult{Proto: &descriptor}, checkProtoNames(descriptor.MessageType, len(descriptor.GetPackage()))
+}
+
+// checkProtoText bounds the nesting and the qualified names before the compiler recurses into them.
+func checkProtoText(text string) error {
+	var outer []int       // for each open bracket, the value of start outside of it
+	var start, length int // of the name so far: at the start of the phrase, and now
+	for _, c := range []byte(stringOrComment.ReplaceAllString(text, " ")) {
+		switch c {
+		case ' ', '\t', '\r', '\n':
+		case '{', '[', '<':
+			outer = append(outer, start)
+			length += levelBytes
+			start = length
+		case '}', ']', '>':
+			if last := len(outer) - 1; last >= 0 {
+				start, outer = outer[last], outer[:last]
+			}
+			length = start
+		case ';', ',', ':', '=':
+			length = start
+		default:
+			length++
+		}
+		if length > maxNameBytes {
+			return errLongNames
+		}
+	}
+	return nil
+}
+
+func checkProtoNames(messages []*descriptorpb.DescriptorProto, length int) error {
+	if length > maxNameBytes {
+		return errLongNames
+	}
+	for _, message := range messages {
+		if err := checkProtoNames(message.NestedType, length+levelBytes+len(message.GetName())); err != nil {
+			return err
+		}
+	}
+	return nil
+}

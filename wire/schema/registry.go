@@ -1,0 +1,243 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+const (
+	defaultTimeout = 5 * time.Second
+	maxAnswerBytes = 4 * MaxBytes // leaves room for the escapes of JSON
+	// A schema with many references may take this many times as long as one request.
+	timeoutsPerSchema = 4
+)
+
+// RegistryConfig says how to reach a registry.
+type RegistryConfig struct {
+	URL            string        // one URL, or several of the same registry with commas between them; may contain a login
+	User, Password string        // login; takes precedence over a login in the URL
+	TLS            *tls.Config   // nil for the authorities of the system
+	Timeout        time.Duration // for one request; 5 s if zero
+}
+
+// Registry reads schemas from a registry with Confluent's API. It is safe for concurrent use.
+type Registry struct {
+	client  *sr.Client
+	address string // for errors; has no login
+	timeout time.Duration
+	*cache
+}
+
+// nextURL matches a comma that separates URLs, but not a comma in a password.
+var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
+
+// NewRegistry validates the configuration. It sends no request.
+func NewRegistry(config RegistryConfig) (*Registry, error) {
+	urls := strings.Split(nextURL.ReplaceAllString(strings.TrimSpace(config.URL), "\n$1"), "\n")
+	for i, text := range urls {
+		u, err := parseURL(text, config.TLS != nil)
+		if err != nil {
+			return nil, err
+		}
+		password, _ := u.User.Password()
+		config.User, config.Password = cmp.Or(config.User, u.User.Username()), cmp.Or(config.Password, password)
+		u.User = nil
+		urls[i] = strings.TrimRight(u.String(), "/")
+	}
+	r := &Registry{address: strings.Join(urls, ","), timeout: cmp.Or(config.Timeout, defaultTimeout)}
+	r.cache = newCache(r.load)
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config.TLS, IdleConnTimeout: time.Minute}
+	options := []sr.ClientOpt{sr.URLs(urls...), sr.UserAgent("troupe"), sr.HTTPClient(&http.Client{
+		Transport:     boundedTransport{transport},
+		Timeout:       r.timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	})}
+	if config.User != "" || config.Password != "" {
+		options = append(options, sr.BasicAuth(config.User, config.Password))
+	}
+	var err error
+	if r.client, err = sr.NewClient(options...); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// parseURL never quotes the text in its error, because the text may contain a password.
+func parseURL(text string, secure bool) (*url.URL, error) {
+	switch {
+	case strings.Contains(text, "://"):
+	case secure:
+		text = "https://" + text
+	default:
+		text = "http://" + text
+	}
+	u, err := url.Parse(text)
+	valid := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""
+	if !valid || strings.ContainsAny(text, "?#") || strings.ContainsAny(u.Host+u.Path, "@,") {
+		return nil, errors.New("the URL of the schema registry must look like https://HOST:PORT; " +
+			"in a login before the host, write / ? # % as %2F %3F %23 %25")
+	}
+	return u, nil
+}
+
+// boundedTransport limits the size of answers.
+type boundedTransport struct{ http.RoundTripper }
+
+func (t boundedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(request)
+	if err == nil {
+		response.Body = http.MaxBytesReader(nil, response.Body, maxAnswerBytes)
+	}
+	return response, err
+}
+
+// ByID returns the schema with the given id. For Protobuf, id.Message chooses the message.
+func (r *Registry) ByID(ctx context.Context, id ID) (*Schema, error) {
+	if id.GUID != "" {
+		if _, err := parseUUID(id.GUID); err != nil {
+			return nil, err
+		}
+	}
+	s, err := r.lookup(ctx, Value, id)
+	if err != nil {
+		return nil, err
+	}
+	return s.withIndexes(id.Message)
+}
+
+// BySubject returns the latest version of a subject, and asks the registry each time. For Protobuf, message is the name
+// of a message, or empty for the first message.
+func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *Schema, _ ID, err error) {
+	defer guard(&err)
+	ctx, cancel := context.WithTimeout(ctx, timeoutsPerSchema*r.timeout)
+	defer cancel()
+	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
+	if err != nil {
+		return nil, ID{}, fmt.Errorf("subject %q: %w", subject, r.explain(err))
+	}
+	id := ID{Number: int32(latest.ID), GUID: latest.GUID}
+	if id.Number <= 0 || int(id.Number) != latest.ID {
+		return nil, ID{}, fmt.Errorf("subject %q: the answer of %s has no valid schema id", subject, r.address)
+	}
+	s, _, err := r.resolve(ctx, latest.Schema)
+	if err == nil {
+		s, err = s.withMessage(message)
+	}
+	if err != nil {
+		return nil, ID{}, fmt.Errorf("subject %q: %w", subject, err)
+	}
+	id.Message = s.indexes()
+	return s, id, nil
+}
+
+// load fetches a schema for the cache. Several callers may wait for it, so it has a context of its own.
+func (r *Registry) load(id ID) (result loaded) {
+	defer guard(&result.err)
+	ctx, cancel := context.WithTimeout(context.Background(), timeoutsPerSchema*r.timeout)
+	defer cancel()
+	var found sr.SubjectSchema
+	var err error
+	if id.Number == 0 && id.GUID != "" {
+		found, err = r.client.SchemaByGUID(ctx, id.GUID)
+	} else {
+		found.Schema, err = r.client.SchemaByID(ctx, int(id.Number))
+	}
+	if err != nil {
+		err = r.explain(err)
+	} else {
+		result.schema, result.bytes, err = r.resolve(ctx, found.Schema)
+	}
+	if outage, down := errors.AsType[outageError](err); down {
+		return loaded{err: outage, down: true}
+	} else if err != nil {
+		return loaded{err: fmt.Errorf("schema %s: %w", id, err)}
+	}
+	return result
+}
+
+// resolve fetches the references of a schema, and returns the compiled schema with the size of all texts.
+func (r *Registry) resolve(ctx context.Context, root sr.Schema) (*Schema, int, error) {
+	if root.Schema == "" {
+		return nil, 0, fmt.Errorf("the answer of %s has no schema", r.address)
+	}
+	// Old records can need a version that was soft-deleted.
+	files, err := r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{"(schema)", root.Schema}}, root.References, nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	s, err := compile(strings.ToLower(root.Type.String()), files)
+	return s, sizeOf(files), err
+}
+
+// appendReferences appends each reference once. The names in outer are the references that led here.
+func (r *Registry) appendReferences(ctx context.Context, files []File, references []sr.SchemaReference, outer []string) ([]File, error) {
+	for _, reference := range references {
+		if slices.Contains(outer, reference.Name) {
+			return nil, fmt.Errorf("reference %q is part of a cycle", reference.Name)
+		}
+		if slices.ContainsFunc(files, func(file File) bool { return file.Name == reference.Name }) {
+			continue
+		}
+		found, err := r.client.SchemaByVersion(ctx, reference.Subject, reference.Version)
+		if err != nil {
+			return nil, fmt.Errorf("reference to version %d of subject %q: %w", reference.Version, reference.Subject, r.explain(err))
+		}
+		files = append(files, File{reference.Name, found.Schema.Schema})
+		if err := checkSize(files); err != nil {
+			return nil, err
+		}
+		if len(found.References) > maxReferences {
+			return nil, fmt.Errorf("%q has more than %d references", reference.Name, maxReferences)
+		}
+		if files, err = r.appendReferences(ctx, files, found.References, append(outer, reference.Name)); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// outageError is a failure that requests for all other schemas would have, too.
+type outageError struct{ error }
+
+// explain words the error of a request. It never quotes the body of an answer, which may not come from a registry.
+func (r *Registry) explain(err error) error {
+	describe := func(format string, args ...any) error {
+		return fmt.Errorf("the schema registry at %s %s", r.address, fmt.Sprintf(format, args...))
+	}
+	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
+		status := fmt.Sprintf("HTTP %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+		switch code := answer.StatusCode; {
+		case code == http.StatusNotFound:
+			return fmt.Errorf("not found in the schema registry at %s", r.address)
+		case code == http.StatusUnauthorized:
+			return outageError{describe("needs a valid user and password (%s)", status)}
+		case code < http.StatusBadRequest:
+			return outageError{describe("redirects to another address (%s); use that address as its URL", status)}
+		case code == http.StatusTooManyRequests || code > http.StatusInternalServerError:
+			return outageError{describe("is not available (%s)", status)}
+		}
+		return describe("answers with %s", status)
+	}
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return describe("answers with more than %d bytes", maxAnswerBytes)
+	}
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return outageError{describe("does not answer within %v", r.timeout)}
+	}
+	if failure, ok := errors.AsType[*url.Error](err); ok {
+		return outageError{describe("cannot be reached: %v", failure.Err)}
+	}
+	return describe("gives an answer that is not valid: %v", err)
+}

@@ -1,0 +1,160 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/bits"
+	"sync"
+	"time"
+)
+
+const (
+	maxCachedSchemas = 2000
+	maxCachedBytes   = 8 * MaxBytes // of the texts of schemas
+	maxFailures      = 2000         // remembered ids without a schema
+
+	probeInterval = 2 * time.Second  // between requests to a registry that is down
+	retryInterval = 10 * time.Second // between requests for an id that has failed
+	slowFailure   = 3 * time.Second  // a failure that takes this long counts as an outage, whatever its cause
+
+	maxMisses  = 64 // failed requests of one idClass in one missWindow
+	missWindow = time.Minute
+)
+
+var errTooManyMisses = errors.New("the schema id was not looked up, because the schema registry lacks too many " +
+	"similar ids; the data may begin with a zero by chance")
+
+// cache decides when to ask the registry. A caller waits only for the first request for an id, and only while the
+// registry is up. Retries run in the background, while callers get the last error.
+type cache struct {
+	load func(ID) loaded
+	now  func() time.Time
+
+	mu        sync.Mutex
+	schemas   map[cacheKey]loaded
+	bytes     int // sum over schemas
+	failures  map[cacheKey]failure
+	requests  map[cacheKey]*request
+	outage    failure         // zero while the registry is up
+	misses    map[idClass]int // failed and running requests until windowEnd
+	windowEnd time.Time
+}
+
+type cacheKey struct {
+	number int32
+	guid   string
+}
+
+// idClass groups ids that share a limit on failed requests. Binary data that begins with a zero by chance has mostly
+// large ids, and is mostly in keys, so it does not use up the requests for real ids.
+type idClass struct {
+	part  Part
+	bytes int // significant bytes of the number; 0 for a GUID
+}
+
+type loaded struct {
+	schema *Schema
+	bytes  int
+	err    error
+	down   bool // whether err concerns the whole registry
+}
+
+type failure struct {
+	err     error
+	retryAt time.Time
+}
+
+type request struct {
+	done chan struct{}
+	loaded
+}
+
+func newCache(load func(ID) loaded) *cache {
+	return &cache{
+		load: load, now: time.Now, //nolint:forbidigo // tests use the clock of synctest
+		schemas: map[cacheKey]loaded{}, failures: map[cacheKey]failure{}, requests: map[cacheKey]*request{}, misses: map[idClass]int{},
+	}
+}
+
+func (c *cache) lookup(ctx context.Context, part Part, id ID) (*Schema, error) {
+	key := cacheKey{id.Number, id.GUID}
+	c.mu.Lock()
+	if cached, ok := c.schemas[key]; ok {
+		c.mu.Unlock()
+		return cached.schema, nil
+	}
+	running, err := c.ask(key, idClass{part, (bits.Len32(uint32(id.Number)) + 7) / 8})
+	c.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-running.done:
+		return running.schema, running.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// ask starts a request if one is due. It returns an error, or else the request to wait for. The caller holds mu.
+func (c *cache) ask(key cacheKey, class idClass) (*request, error) {
+	now := c.now()
+	if now.After(c.windowEnd) {
+		clear(c.misses)
+		c.windowEnd = now.Add(missWindow)
+	}
+	last, busy := c.failures[key], c.requests[key] != nil
+	if c.outage.err != nil {
+		last, busy = c.outage, len(c.requests) > 0
+	}
+	allowed := maxMisses
+	if c.outage.err == nil && last.err != nil {
+		allowed /= 2 // retries leave room for new ids
+	}
+	if !busy && !now.Before(last.retryAt) && c.misses[class] < allowed {
+		c.misses[class]++
+		c.requests[key] = &request{done: make(chan struct{})}
+		go c.run(key, class, c.requests[key], now)
+	}
+	if last.err == nil && c.requests[key] == nil {
+		return nil, errTooManyMisses
+	}
+	return c.requests[key], last.err
+}
+
+func (c *cache) run(key cacheKey, class idClass, r *request, began time.Time) {
+	defer close(r.done)
+	r.loaded = c.load(ID{Number: key.number, GUID: key.guid})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.requests, key)
+	c.outage = failure{}
+	switch now := c.now(); {
+	case r.err == nil:
+		delete(c.failures, key)
+		c.store(key, r.loaded)
+	case r.down || now.Sub(began) >= slowFailure:
+		c.outage = failure{r.err, now.Add(probeInterval)}
+	default:
+		if len(c.failures) >= maxFailures {
+			maps.DeleteFunc(c.failures, func(_ cacheKey, f failure) bool { return now.After(f.retryAt) })
+		}
+		c.failures[key] = failure{r.err, now.Add(retryInterval)}
+		return
+	}
+	c.misses[class] = max(c.misses[class]-1, 0)
+}
+
+// store adds a schema, and evicts random others to make room.
+func (c *cache) store(key cacheKey, result loaded) {
+	c.bytes += result.bytes
+	for other, old := range c.schemas {
+		if len(c.schemas) < maxCachedSchemas && c.bytes <= maxCachedBytes {
+			break
+		}
+		delete(c.schemas, other)
+		c.bytes -= old.bytes
+	}
+	c.schemas[key] = result
+}

@@ -1,0 +1,53 @@
+// Package schematest runs a schema registry for tests.
+package schematest
+
+import (
+	"encoding/binary"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
+	"github.com/twmb/franz-go/pkg/sr/srfake"
+)
+
+// Registry is the registry in memory of franz-go, on a local port.
+type Registry struct {
+	*srfake.Registry
+	t        testing.TB
+	requests atomic.Int64
+}
+
+// New starts a registry that stops at the end of the test.
+func New(t testing.TB, options ...srfake.Option) *Registry {
+	r := &Registry{Registry: srfake.New(options...), t: t}
+	t.Cleanup(r.Close)
+	r.Intercept(func(http.ResponseWriter, *http.Request) bool {
+		r.requests.Add(1)
+		return false
+	})
+	return r
+}
+
+// Add registers the next version of a subject, and returns its id. The kind is "avro", "protobuf" or "json".
+func (r *Registry) Add(subject, kind, text string, references ...sr.SchemaReference) int32 {
+	r.t.Helper()
+	schema := sr.Schema{Schema: text, References: references}
+	if err := schema.Type.UnmarshalText([]byte(strings.ToUpper(kind))); err != nil {
+		r.t.Fatal(err)
+	}
+	id, _, err := r.RegisterSchema(subject, schema)
+	if err != nil {
+		r.t.Fatalf("register a schema for %s: %v", subject, err)
+	}
+	return int32(id)
+}
+
+// Requests returns the number of requests so far.
+func (r *Registry) Requests() int { return int(r.requests.Load()) }
+
+// Prefix returns the payload after Confluent's prefix. A payload in Protobuf must begin with its message indexes.
+func Prefix(id int32, payload ...byte) []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), payload...)
+}
