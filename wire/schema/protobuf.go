@@ -144,8 +144,8 @@ func (m *protoMessage) encode(dst, json []byte) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, message)
 }
 
-// withMessage chooses a message of the schema's own file by its full name, or by an end of that name that is unique.
-func (s *Schema) withMessage(name string) (*Schema, error) {
+// WithMessage chooses a message of the schema's own file by its full name, or by an end of that name that is unique.
+func (s *Schema) WithMessage(name string) (*Schema, error) {
 	if name == "" {
 		return s, nil
 	}
@@ -195,8 +195,8 @@ func (s *Schema) withIndexes(indexes []int) (*Schema, error) {
 	return &first.set.messages[chosen.FullName()].schema, nil
 }
 
-// indexes returns the message indexes for Protobuf, and nil for the other types.
-func (s *Schema) indexes() (indexes []int) {
+// Indexes returns the message indexes for Protobuf, and nil for the other types.
+func (s *Schema) Indexes() (indexes []int) {
 	if m, ok := s.codec.(*protoMessage); ok {
 		for d := protoreflect.Descriptor(m.descriptor); d.Parent() != nil; d = d.Parent() {
 			indexes = slices.Insert(indexes, 0, d.Index())

@@ -133,12 +133,12 @@ func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *S
 	}
 	s, _, err := r.resolve(ctx, latest.Schema)
 	if err == nil {
-		s, err = s.withMessage(message)
+		s, err = s.WithMessage(message)
 	}
 	if err != nil {
 		return nil, ID{}, fmt.Errorf("subject %q: %w", subject, err)
 	}
-	id.Message = s.indexes()
+	id.Message = s.Indexes()
 	return s, id, nil
 }
 

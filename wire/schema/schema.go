@@ -64,7 +64,7 @@ func Parse(message string, files ...File) (*Schema, error) {
 	}
 	s, err := compile(kind, files)
 	if err == nil {
-		s, err = s.withMessage(message)
+		s, err = s.WithMessage(message)
 	}
 	if err == nil && kind == typeJSON {
 		_, err = s.codec.(*jsonSchema).compiled()
