@@ -48,7 +48,7 @@ var mayImport = map[string][]string{
 	"wire/certs":             {"wire"},
 	"wire/schema":            {"wire/record"},
 	"wire/schema/schematest": {},
-	"wire/jsonl":             {"wire/record"},
+	"wire/jsonl":             {"wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
 	"storage":                         {"wire", "wire/record"},
@@ -128,7 +128,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "storage", "storage/archive", "storage/objects", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/archive", "storage/objects", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/schema"
 )
 
 // Line is a record with its position.
@@ -36,6 +37,18 @@ type Part struct {
 	JSON   []byte // decoded form, without line breaks; if it is not nil, the line has it instead of Bytes
 	Schema Schema // schema of JSON; without a Type if there is none
 	Error  string // reason why Bytes could not be decoded
+}
+
+// NewPart returns the part for the bytes of a key or a value, and the result of decoding them.
+func NewPart(data []byte, decoded schema.Decoded) Part {
+	if decoded.Err != nil {
+		return Part{Bytes: data, Error: decoded.Err.Error()}
+	}
+	part := Part{Bytes: data, JSON: decoded.JSON, Schema: Schema{Type: decoded.Type}}
+	if id := decoded.ID; id != nil {
+		part.Schema = Schema{Type: decoded.Type, ID: id.Number, GUID: id.GUID, Message: id.Message, InHeader: id.InHeader}
+	}
+	return part
 }
 
 // Schema says which schema has decoded a part, and how the record names that schema.

@@ -119,7 +119,7 @@ func (f *partFields) parse() (part Part, err error) {
 	} else {
 		var schema Schema
 		if json.Unmarshal([]byte(f.schema.Raw), &schema) != nil || schema.Type == "" {
-			return part, errors.New(`its schema is not in the form {"type": "AVRO", "id": 1}`)
+			return part, errors.New(`its schema is not in the form {"type": "avro", "id": 1}`)
 		}
 		part.Schema = schema
 	}
