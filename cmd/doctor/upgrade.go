@@ -40,7 +40,7 @@ func CheckUpgrade(u *Upgrade) (findings []Finding) {
 	checked := *u.Cluster
 	checked.Brokers = nil
 	for _, b := range u.Cluster.Brokers { // an upgrade does not depend on advertised addresses and open ports
-		b.Host, b.Warnings = "", nil
+		b.Host, b.Warnings = "", onlyCertificates(b.Warnings)
 		checked.Brokers = append(checked.Brokers, b)
 	}
 	findings = append(findings, CheckCluster(&checked)...)

@@ -156,4 +156,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
-          description: Replace its files. The broker uses the new certificate without a restart.
+          description: Replace its files; "troupe cluster secure --renew" renews those that Troupe has made. The broker uses the new certificate without a restart.

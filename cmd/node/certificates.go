@@ -1,9 +1,16 @@
 package node
 
 import (
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/wire/certs"
+	"github.com/troupe-mq/troupe/wire/console"
 )
 
 // openCertificates reads the certificates of a listener, and registers metrics about them. Until the broker stops, a background
@@ -31,14 +38,63 @@ func (n *Node) openCertificates(listener string, cfg certs.Config) (*certs.Sourc
 			return 0
 		}),
 	)
-	n.watchCertificates(source)
+	n.watchCertificates(listener, source)
 	return source, nil
 }
 
-// watchCertificates makes a source adopt replaced files until the broker stops.
-func (n *Node) watchCertificates(source *certs.Source) {
+// watchCertificates makes a source adopt replaced files until the broker stops, and adds its concerns to the warnings.
+func (n *Node) watchCertificates(port string, source *certs.Source) {
+	n.watched.add(port, source)
 	n.run("certificates", func() error {
 		source.Run(n.life)
 		return nil
 	})
+}
+
+// watchedSources has the certificates of all ports. It grows while the broker starts, when the console may read it already.
+type watchedSources struct {
+	mu      sync.Mutex
+	sources []watchedSource
+}
+
+type watchedSource struct {
+	port string
+	*certs.Source
+}
+
+func (w *watchedSources) add(port string, source *certs.Source) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sources = append(w.sources, watchedSource{port, source})
+}
+
+// warnings returns sentences about certificates that are missing, not valid, or about to expire. It reads no files.
+func (w *watchedSources) warnings() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var ports []doctor.PortConcerns
+	for _, s := range w.sources {
+		ports = append(ports, doctor.PortConcerns{Port: s.port, Concerns: s.Concerns()})
+	}
+	return doctor.CertificateWarnings(ports)
+}
+
+// CertificateConcerns reads the certificates that a configuration names, for a broker that may not run. It skips the
+// listeners if stores were changed at run time, because the broker may no longer use the configured ones.
+func (c Config) CertificateConcerns(now func() time.Time) (ports []doctor.PortConcerns) {
+	check := func(port string, cfg *certs.Config) {
+		if cfg != nil {
+			ports = append(ports, doctor.PortConcerns{Port: port, Concerns: cfg.Concerns(now)})
+		}
+	}
+	if _, err := os.Stat(filepath.Join(c.Data[0], storesFile)); err != nil {
+		for i := range c.Listeners {
+			check(c.Listeners[i].Name, c.Listeners[i].TLS)
+		}
+		check(console.Listener, c.AdminSecurity.TLS)
+	}
+	if cfg, ok := c.clusterCertificates(); ok {
+		check("cluster", &cfg)
+	}
+	return ports
 }

@@ -140,7 +140,7 @@ func (n *Node) openLogins(l *Listener) (*sasl.Server, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", keyJAAS, err)
 		}
-		n.watchCertificates(source)
+		n.watchCertificates("the identity provider of "+l.Name, source)
 		tokens.TLS = source.TLS
 	}
 	var err error

@@ -120,7 +120,7 @@ var mayImport = map[string][]string{
 	"cmd/input":      {"wire"},
 	"cmd/exposition": {"wire"},
 	"cmd/release":    {"cmd/release/rootfs"},
-	"cmd/doctor":     {"wire", "cluster/explain", "storage"},
+	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage"},
 	"cmd/logs":       {},
 	"cmd/node": {
 		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",

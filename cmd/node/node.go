@@ -127,6 +127,7 @@ type Node struct {
 	clients     []*clientPort    // in the order of the configuration
 	users       *sasl.Users      // nil until a port needs it
 	stores      listenerStores
+	watched     watchedSources
 	audit       *rights.Log        // nil until auditLog has created it
 	endAudit    context.CancelFunc // ends the audit log; nil without one
 	cluster     net.Listener

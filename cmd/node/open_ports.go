@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -70,7 +71,7 @@ func (n *Node) warnOfMissingAuthorizer() {
 
 // warnings returns what an operator should change, in sentences.
 func (n *Node) warnings() []string {
-	warnings := append(n.conflicts.alarms(), n.exposed.warnings()...)
+	warnings := slices.Concat(n.conflicts.alarms(), n.watched.warnings(), n.exposed.warnings())
 	if n.lacksAuthorizer() {
 		warnings = append(warnings, authorizerWarning+"; "+authorizerRemedy)
 	}

@@ -43,8 +43,9 @@ func (p *SecurePlan) Done(closed bool) bool {
 }
 
 // PlanSecurity plans the change for a broker with the given static configuration. Clients connect to the broker at the given host.
-// The parameter "authorizer" is true if other brokers have an authorizer, or will have one.
-func PlanSecurity(config map[string]string, host string, authorizer bool) (SecurePlan, error) {
+// The parameter "authorizer" is true if other brokers have an authorizer, or will have one. A new listener gets none of
+// the taken ports, which are those of other brokers on the same machine.
+func PlanSecurity(config map[string]string, host string, authorizer bool, taken ...uint16) (SecurePlan, error) {
 	var plan SecurePlan
 	broker := protectionOf(config)
 	names := listenerNames{controllers: config[keyControllerNames], protocols: config[keyProtocols]}
@@ -79,8 +80,8 @@ func PlanSecurity(config map[string]string, host string, authorizer bool) (Secur
 	}
 
 	if plan.AddListener = len(plan.Open) > 0 && secured.name == ""; plan.AddListener {
-		taken := append(slices.Clone(present), listenerEntry{address: cluster}, listenerEntry{address: adminAddress(admin)})
-		return plan, plan.add(first, host, present, advertised, taken)
+		own, _ := ConfiguredPorts(config)
+		return plan, plan.add(first, host, present, advertised, slices.Concat(own, taken))
 	}
 	plan.Both.Listeners, plan.Closed.Listeners = plan.join(present)
 	plan.Both.Advertised, plan.Closed.Advertised = plan.join(advertised)
@@ -92,7 +93,7 @@ func PlanSecurity(config map[string]string, host string, authorizer bool) (Secur
 
 // add plans a new listener with encryption and logins. Its port is the next free one after the port of the given open
 // listener.
-func (p *SecurePlan) add(open listenerEntry, host string, present, advertised, taken []listenerEntry) error {
+func (p *SecurePlan) add(open listenerEntry, host string, present, advertised []listenerEntry, taken []uint16) error {
 	added := listenerEntry{name: string(wire.ProtocolSASLSSL)}
 	if slices.ContainsFunc(present, func(l listenerEntry) bool { return l.name == added.name }) {
 		return fmt.Errorf("the new listener for clients needs the name %s, but a listener for programs on the broker's machine "+
@@ -106,13 +107,11 @@ func (p *SecurePlan) add(open listenerEntry, host string, present, advertised, t
 		return fmt.Errorf("listener %s has port 0, which means any free port: set a fixed port in %s first, so that the new "+
 			"listener can use the next one", open.name, KeyListen)
 	}
-	next := strconv.Itoa(int(port))
-	for slices.ContainsFunc(taken, func(l listenerEntry) bool { return strings.HasSuffix(l.address, ":"+next) }) {
-		if port++; port == 0 { // after 65535
-			return fmt.Errorf("no port above %s is free for the new listener: choose a lower port in %s first", open.address, KeyListen)
-		}
-		next = strconv.Itoa(int(port))
+	port, ok := freePort(port, taken)
+	if !ok {
+		return fmt.Errorf("no port above %s is free for the new listener: choose a lower port in %s first", open.address, KeyListen)
 	}
+	next := strconv.Itoa(int(port))
 	p.Address = net.JoinHostPort(host, next)
 	added.address = net.JoinHostPort(bound, next)
 	p.Both.Listeners, p.Closed.Listeners = p.join(present, added)
@@ -121,20 +120,19 @@ func (p *SecurePlan) add(open listenerEntry, host string, present, advertised, t
 	return nil
 }
 
-// PlanNewBroker is like PlanSecurity, but for a broker that will join the cluster on another host. The new broker gets the listeners
-// of an existing broker, but with its own host in their addresses. The parameters "config" and "addresses" describe the existing broker:
-// its configuration, and its host names and IP addresses. PlanNewBroker also returns the settings that the new broker takes over.
-func PlanNewBroker(config map[string]string, addresses []string, host string, authorizer bool) (SecurePlan, []Setting, error) {
+// PlanNewBroker is like PlanSecurity, but for a broker that will join the cluster. The new broker gets the listeners of an
+// existing broker, but with its own host in their addresses, and with the next free port instead of each taken one. The
+// parameters "config" and "addresses" describe the existing broker: its configuration, and its host names and IP addresses.
+// PlanNewBroker also returns the settings that the new broker takes over.
+func PlanNewBroker(config map[string]string, addresses []string, host string, authorizer bool, taken ...uint16) (SecurePlan, []Setting, error) {
 	names := listenerNames{controllers: config[keyControllerNames], protocols: config[keyProtocols]}
 	moved := maps.Clone(config)
 	for _, key := range []string{KeyClusterTLSCert, KeyClusterTLSKey, KeyClusterTLSCA, KeyClusterTLSOptional, KeyClusterKeyFile, keyControllerNames} {
 		delete(moved, key)
 	}
-	move := func(address string) string {
-		if old, port, err := net.SplitHostPort(address); err == nil && slices.Contains(addresses, old) {
-			return net.JoinHostPort(host, port)
-		}
-		return address
+	move, err := mover(config, addresses, host, taken)
+	if err != nil {
+		return SecurePlan{}, nil, err
 	}
 	listeners, advertised := names.configured(config)
 	for key, entries := range map[string][]listenerEntry{KeyListen: listeners, KeyAdvertise: advertised} {
@@ -145,7 +143,7 @@ func PlanNewBroker(config map[string]string, addresses []string, host string, au
 		moved[key] = strings.Join(texts, ",")
 	}
 	moved[KeyCluster] = move(cmp.Or(config[KeyCluster], DefaultConfig().Cluster))
-	plan, err := PlanSecurity(moved, host, authorizer)
+	plan, err := PlanSecurity(moved, host, authorizer, taken...)
 
 	var same []Setting
 	for _, key := range slices.Sorted(maps.Keys(config)) {

@@ -62,6 +62,7 @@ func newDoctor(std streams) *cobra.Command {
 checks the machines of the running brokers: open files, memory, the clock, and the disks with their file systems. The
 brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
 brokers have set aside, with their sizes, the settings that a broker objects to, and empty or overloaded brokers.
+It finds certificates and authorities that are missing, have expired, or expire soon.
 It shows the age of the last good backup, and finds a schedule of backups that fails.
 If the brokers have a remote.storage.url, each of them puts, gets, lists and deletes a small object there. This also
 shows whether they all use the same store.
@@ -206,6 +207,7 @@ func examineMachine(data []string, config string, now func() time.Time) (_ *doct
 			data = cfg.Data
 		}
 		settings = doctor.CheckSettings(cmp.Or(config, "environment"), node.ForDoctor(cfg.Objections))
+		settings = append(settings, doctor.CheckCertificates(cmp.Or(config, "environment"), cfg.CertificateConcerns(now))...)
 	}
 	memory, limited := node.MemoryLimit()
 	return doctor.ReadMachine(data, storage.OpenFileLimit(), memory, limited, now), settings, nil

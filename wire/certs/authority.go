@@ -36,6 +36,7 @@ type Request struct {
 	Name     string        // common name: the name of the broker or user
 	Hosts    []string      // names and IP addresses of a broker; none for a client
 	Lifetime time.Duration // 0: 825 days
+	Key      crypto.Signer // nil: a new private key
 }
 
 // Issued is a new certificate.
@@ -54,15 +55,7 @@ func NewAuthority(name string, now time.Time) (*Authority, error) {
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(authorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return nil, fmt.Errorf("create the authority %q: %w", name, err)
-	}
-	certificate, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, err
-	}
-	return &Authority{&tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: certificate}}, nil
+	return selfSigned(template, key.Public(), key)
 }
 
 // OpenAuthority reads the certificate and private key of an authority.
@@ -116,9 +109,12 @@ func (a *Authority) Issue(r Request, now time.Time) (Issued, error) {
 	if r.Name == "" {
 		return Issued{}, errors.New("a certificate needs a name")
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return Issued{}, err
+	var err error
+	key := r.Key
+	if key == nil {
+		if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+			return Issued{}, err
+		}
 	}
 	var issued Issued
 	if issued.Key, err = encodeKey(key); err != nil {

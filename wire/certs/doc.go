@@ -4,6 +4,7 @@
 //	source.go      Config -> Source, which has the present certificates
 //	conn.go        the listener's side of a connection; least_*.go make a read wait for several bytes
 //	renewal.go     a Source notices that files were replaced, and uses the new certificates
+//	concerns.go    missing files, and certificates and authorities that expire
 //	change.go      a Source changes to other stores, when an operator names them at run time
 //	store.go       a store, in any format, -> private key, certificates
 //	export.go      the stores of a client -> PEM, for the brokers of a mirror
@@ -12,6 +13,7 @@
 //	name.go        distinguished name of a certificate, as Java prints it
 //	rules.go       distinguished name -> user (ssl.principal.mapping.rules)
 //	authority.go, files.go    an authority that signs certificates for brokers and clients; new files for them
+//	reissue.go     an authority renews its own certificate, and recognises those that it has signed
 //
 // A listener needs these calls:
 //

@@ -1,10 +1,14 @@
 package certs
 
 import (
+	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 )
 
 // File is a new file.
@@ -49,4 +53,31 @@ func (f File) create() error {
 		return errors.Join(err, os.Remove(f.Path))
 	}
 	return nil
+}
+
+// Replace writes files that may exist, and follows symbolic links. A reader finds the whole old or the whole new content
+// of each file, also after a crash. No file changes until all contents are on the disk; then they change in their order.
+func Replace(files ...File) error {
+	staged, targets := slices.Clone(files), make([]string, len(files))
+	for i, file := range files {
+		resolved, _ := filepath.EvalSymlinks(file.Path) // "" for a missing file
+		targets[i] = cmp.Or(resolved, file.Path)
+		staged[i].Path = targets[i] + ".new-" + rand.Text()
+	}
+	err := Create(staged...)
+	if err != nil {
+		return err
+	}
+	for i, file := range staged {
+		if err == nil && !file.Private { // whatever the umask is, a broker that runs as another user must still read it
+			err = os.Chmod(file.Path, 0o644)
+		}
+		if err == nil {
+			err = os.Rename(file.Path, targets[i])
+		}
+		if err != nil {
+			err = errors.Join(err, os.Remove(file.Path))
+		}
+	}
+	return err
 }

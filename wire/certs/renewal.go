@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"encoding/binary"
 	"os"
 	"time"
@@ -152,14 +153,18 @@ func (s *Source) stateOf(m *material) expiring {
 	if m.certificate == nil {
 		return notExpiring
 	}
-	leaf := m.certificate.Leaf
 	switch {
 	case m.checkValidity(s.now()) != nil:
 		return notValid
-	case leaf.NotAfter.Sub(s.now()) < min(maxWarning, leaf.NotAfter.Sub(leaf.NotBefore)/10):
+	case expiryIsClose(m.certificate.Leaf, s.now()):
 		return expiresSoon
 	}
 	return notExpiring
+}
+
+// expiryIsClose reports whether a certificate has expired, or whether its renewal is overdue.
+func expiryIsClose(c *x509.Certificate, now time.Time) bool {
+	return c.NotAfter.Sub(now) < min(maxWarning, c.NotAfter.Sub(c.NotBefore)/10)
 }
 
 // reportExpiry logs once that the present certificate expires soon, and once that it is not valid.

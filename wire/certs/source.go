@@ -35,6 +35,7 @@ type material struct {
 	certificate *tls.Certificate // nil without a key store
 	trusted     *x509.CertPool   // nil without a trust store
 	skipped     error            // why some certificates in the trust store have no effect
+	authorities []watchedAuthority
 	config      *tls.Config
 }
 
@@ -63,11 +64,17 @@ func (c *Config) parse(f files, now func() time.Time) (*material, error) {
 			return nil, err
 		}
 	}
+	var trusted []*x509.Certificate
 	if c.TrustStore.isSet() {
-		if m.trusted, m.skipped, err = c.TrustStore.parseTrustStore(f.trustStore); err != nil {
+		if trusted, m.skipped, err = c.TrustStore.parseTrustStore(f.trustStore); err != nil {
 			return nil, err
 		}
+		m.trusted = x509.NewCertPool()
+		for _, authority := range trusted {
+			m.trusted.AddCert(authority)
+		}
 	}
+	m.authorities = m.watchedAuthorities(trusted)
 	m.config = &tls.Config{
 		Time: now, ClientAuth: c.ClientAuth, RootCAs: m.trusted, ClientCAs: m.trusted,
 		MinVersion: max(c.MinVersion, tls.VersionTLS12), MaxVersion: c.MaxVersion, CipherSuites: c.CipherSuites,

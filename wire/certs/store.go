@@ -181,7 +181,7 @@ func isSelfSigned(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c
 
 // parseTrustStore returns the authorities in a trust store. It skips certificates that cannot be parsed, so that the clients of all other
 // authorities can still connect. The result "skipped" is an error that describes the skipped certificates.
-func (s *Store) parseTrustStore(contents [][]byte) (trusted *x509.CertPool, skipped, err error) {
+func (s *Store) parseTrustStore(contents [][]byte) (trusted []*x509.Certificate, skipped, err error) {
 	found, err := s.parse(contents, true)
 	if err != nil {
 		return nil, nil, err
@@ -190,12 +190,8 @@ func (s *Store) parseTrustStore(contents [][]byte) (trusted *x509.CertPool, skip
 		err := errors.Join(errors.New("there is no certificate; name the file with the certificates of the authorities"), found.unreadable)
 		return nil, nil, fmt.Errorf("%s: %w", s.place(), err)
 	}
-	trusted = x509.NewCertPool()
-	for _, c := range found.certificates {
-		trusted.AddCert(c)
-	}
 	if why := errors.Join(found.unreadable, found.untrusted); why != nil {
 		skipped = fmt.Errorf("%s: %w", s.place(), why)
 	}
-	return trusted, skipped, nil
+	return found.certificates, skipped, nil
 }
