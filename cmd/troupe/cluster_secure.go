@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -26,6 +27,7 @@ const (
 	clientFile       = "client.properties"
 	gossipKeyFile    = "gossip.keys"
 
+	brokerPrefix    = "broker-" // begins the name of a broker's directory and certificate
 	certificateFile = "broker.pem"
 	privateKeyFile  = "broker.key"
 	bothFile        = "both.properties"
@@ -38,6 +40,7 @@ type securing struct {
 	install string // directory on each broker's machine, into which the directory of this broker is copied
 	user    string
 	now     time.Time
+	dryRun  bool // the command makes all checks, but changes nothing
 	brokers []securedBroker
 	losing  []losingClient
 
@@ -50,6 +53,7 @@ type securedBroker struct {
 	client.Broker
 	config  map[string]string // settings that differ from the defaults, without secrets
 	secrets []string          // keys of the settings with secrets
+	name    string            // name of its directory, if --add-broker has chosen one
 	plan    node.SecurePlan
 	hosts   []string       // names and IP addresses for its certificate
 	same    []node.Setting // settings that a new broker takes over from the present brokers
@@ -64,12 +68,15 @@ record is lost:
 
 The command first creates the files in the directory --dir: an authority, a directory for each broker with its
 certificate and settings, and client.properties with the first user, who may do everything. It also lists the clients
-that would stop in step 3, with the permissions that they need. It never changes existing files.
+that would stop in step 3, with the permissions that they need. Only --renew changes existing files.
 
 It adds only what a broker lacks. If clients log in already, at listeners of yours, these listeners, their certificates
 and your users stay as they are. Then the steps only protect the connections between the brokers.
 
 For a new cluster, --new-cluster creates the complete settings of brokers that are closed from the start.
+
+--renew replaces the certificates that the command has made in --dir, and says where to copy them. They keep their
+names and private keys, and the brokers need no restart. It also works if they have expired, or if no broker runs.
 
 With --apply, the command restarts the brokers one by one. COMMAND must install the files of one broker, and restart it
 with its new settings. The shell runs it once for each broker, with these environment variables:
@@ -98,6 +105,7 @@ func newClusterSecure(std streams, bootstrap *string) *cobra.Command {
   troupe cluster secure --apply 'scp -r "$BROKER_DIR" "$BROKER_HOST:/etc/troupe/" &&
     ssh "$BROKER_HOST" "cat >> /etc/troupe/server.properties && systemctl restart troupe" < "$BROKER_SETTINGS"'
   troupe cluster secure --add-broker host4
+  troupe cluster secure --renew
   troupe cluster secure --new-cluster host1,host2,host3`,
 		Args: exactly(),
 	}
@@ -105,11 +113,12 @@ func newClusterSecure(std streams, bootstrap *string) *cobra.Command {
 	set.StringVar(&o.dir, "dir", "troupe-security", "`directory` for the new files")
 	set.StringVar(&o.install, "install-dir", "/etc/troupe", "`directory` for these files on the machines of the brokers")
 	set.StringVar(&o.user, "user", "admin", "`name` of the first user")
-	set.BoolVar(&o.dryRun, "dry-run", false, "only show the brokers and the clients, and what would be created")
+	set.BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
 	set.StringVar(&o.command, "apply", "", "restart the brokers one after the other with this `command`")
 	set.BoolVar(&o.closing, "close", false, "with --apply: close the open ports (step 3)")
 	set.StringVar(&o.add, "add-broker", "", "create the files of a new broker on this `host`")
 	set.StringVar(&o.found, "new-cluster", "", "create the files of a new cluster on these `hosts`, separated by commas")
+	set.BoolVar(&o.renewing, "renew", false, "renew the certificates that this command has made in --dir")
 	timeoutFlag(set, &o.timeout, 5*time.Minute)
 	yesFlag(set, &o.yes)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return o.run(cmd, std, bootstrap) }
@@ -120,9 +129,9 @@ func newClusterSecure(std streams, bootstrap *string) *cobra.Command {
 type secureOptions struct {
 	securing
 	rollout
-	dryRun bool
-	add    string // host of a new broker
-	found  string // hosts of a new cluster
+	renewing bool
+	add      string // host of a new broker
+	found    string // hosts of a new cluster
 }
 
 func (o *secureOptions) run(cmd *cobra.Command, std streams, bootstrap *string) error {
@@ -134,6 +143,8 @@ func (o *secureOptions) run(cmd *cobra.Command, std streams, bootstrap *string) 
 	switch {
 	case strings.ContainsAny(s.user, `"\;`):
 		return usagef("--user %s: the name cannot have quotes, backslashes or semicolons here", s.user)
+	case o.renewing && add+found+r.command != "":
+		return usagef("--renew cannot be used together with --apply, --add-broker or --new-cluster: it only replaces files in --dir")
 	case r.closing && r.command == "":
 		return usagef("--close needs --apply, with the command that restarts a broker")
 	case add != "" && r.command != "":
@@ -143,11 +154,14 @@ func (o *secureOptions) run(cmd *cobra.Command, std streams, bootstrap *string) 
 		return err
 	}
 	s.now = std.now()
+	if o.renewing {
+		return s.renew(cmd, bootstrap)
+	}
 	if found != "" {
 		if add+r.command != "" {
 			return usagef("--new-cluster cannot be used together with --add-broker or --apply: it needs no running broker")
 		}
-		return s.newCluster(cmd, strings.Split(found, ","), dryRun)
+		return s.newCluster(cmd, strings.Split(found, ","))
 	}
 	if r.command != "" && !dryRun {
 		if err := requireTerminal(std, r.yes, "The brokers will be restarted one after the other."); err != nil {
@@ -164,13 +178,11 @@ func (o *secureOptions) run(cmd *cobra.Command, std streams, bootstrap *string) 
 			return err
 		}
 		if add != "" {
-			return s.addBroker(ctx, cmd, c, add, dryRun)
+			return s.addBroker(ctx, cmd, c, add)
 		}
-		created := "would be created"
-		if !dryRun {
-			if created, err = s.create(ctx, c); err != nil {
-				return err
-			}
+		created, err := s.create(ctx, c)
+		if err != nil {
+			return err
 		}
 		return s.printSteps(cmd, created, r.command != "")
 	})
@@ -228,11 +240,44 @@ func (s *securing) planAll(ctx context.Context, c *client.Client) error {
 
 // planFor plans the change of one broker.
 func (s *securing) planFor(b *securedBroker) (err error) {
-	if b.plan, err = node.PlanSecurity(b.config, b.Host, s.authorizer); err != nil {
+	if b.plan, err = node.PlanSecurity(b.config, b.Host, s.authorizer, s.takenPorts(b)...); err != nil {
 		return fmt.Errorf("broker %d: %w", b.ID, err)
 	}
 	s.authorizer = s.authorizer || b.plan.Authorize || b.config[node.KeyAuthorizer] != ""
 	return nil
+}
+
+// takenPorts returns the present and the planned ports of the other brokers on the machine of a broker. Brokers on
+// different loopback addresses can have the same ports, unless one of them listens on all addresses.
+func (s *securing) takenPorts(b *securedBroker) (taken []uint16) {
+	_, everywhere := node.ConfiguredPorts(b.config)
+	for i := range s.brokers {
+		other := &s.brokers[i]
+		ports, otherEverywhere := node.ConfiguredPorts(other.config)
+		sameHost := slices.ContainsFunc(b.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
+		overlap := wire.IsLoopback(b.Host) && wire.IsLoopback(other.Host) && (everywhere || otherEverywhere)
+		if other.ID == b.ID || !sameHost && !overlap {
+			continue
+		}
+		taken = append(taken, ports...)
+		for _, address := range []string{other.plan.Address, other.ClusterAddress} {
+			_, text, _ := net.SplitHostPort(address) // "" without an address
+			if port, err := strconv.ParseUint(text, 10, 16); err == nil {
+				taken = append(taken, uint16(port))
+			}
+		}
+	}
+	return taken
+}
+
+// loginHint returns the flags with which a command reaches the secured cluster. They include the address of a broker only
+// if TROUPE_BOOTSTRAP would override the addresses in the file.
+func (s *securing) loginHint(address string) string {
+	hint := "--command-config " + shellWord(filepath.Join(s.dir, clientFile))
+	if os.Getenv(bootstrapVariable) != "" {
+		return "--bootstrap " + address + " " + hint
+	}
+	return hint
 }
 
 // any reports whether a condition is true for at least one of the brokers.
@@ -310,7 +355,11 @@ func (s *securing) printSteps(cmd *cobra.Command, created string, applies bool) 
 		return err
 	}
 	if !s.ownUsers {
-		if _, err := fmt.Fprintf(out, "\nUser %s: %s. The file %s has the password.\n", s.user, created, filepath.Join(s.dir, clientFile)); err != nil {
+		path, has := filepath.Join(s.dir, clientFile), "has"
+		if !exists(path) {
+			has = "would have"
+		}
+		if _, err := fmt.Fprintf(out, "\nUser %s: %s. The file %s %s the password.\n", s.user, created, path, has); err != nil {
 			return err
 		}
 	}
@@ -330,7 +379,7 @@ func (s *securing) printSteps(cmd *cobra.Command, created string, applies bool) 
 	if !s.ownUsers {
 		login = fmt.Sprintf(`
    Now the command troupe needs the new listener, too. Add to each command, such as troupe cluster health --wait:
-     --bootstrap %s --command-config %s`, cmp.Or(example.plan.Address, "HOST:PORT"), filepath.Join(s.dir, clientFile))
+     %s`, s.loginHint(cmp.Or(example.plan.Address, "HOST:PORT")))
 	}
 	_, err := fmt.Fprintf(out, `
 1. Restart the brokers one after the other with their new settings. Either give the command that restarts one broker to

@@ -91,8 +91,7 @@ func (r *rollout) run(cmd *cobra.Command, std streams, bootstrap string, s *secu
 	case r.closing && s.ownUsers:
 		next = "The open ports are closed."
 	case r.closing:
-		next = fmt.Sprintf("The open ports are closed. From now on, add to each command of troupe:\n"+
-			"  --bootstrap %s --command-config %s", s.brokers[0].plan.Address, filepath.Join(s.dir, clientFile))
+		next = "The open ports are closed. From now on, add to each command of troupe:\n  " + s.loginHint(s.brokers[0].plan.Address)
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), next)
 	return err

@@ -18,14 +18,47 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
+// addedListener begins the keys for the listener that the command adds.
+const addedListener = "listener.name.sasl_ssl."
+
 // directory returns the directory with the files of a broker. Its name is broker-ID, or broker-HOST if the broker had
-// no id yet (--add-broker).
+// no id yet (--add-broker). Further brokers on a host have broker-HOST-2, and so on.
 func (s *securing) directory(b *securedBroker) string {
-	byID, byHost := filepath.Join(s.dir, fmt.Sprintf("broker-%d", b.ID)), filepath.Join(s.dir, "broker-"+b.Host)
+	if b.name != "" {
+		return filepath.Join(s.dir, b.name)
+	}
+	if used := b.usedDirectory(); strings.HasPrefix(used, brokerPrefix) && exists(filepath.Join(s.dir, used)) {
+		return filepath.Join(s.dir, used)
+	}
+	byID, byHost := filepath.Join(s.dir, fmt.Sprint(brokerPrefix, b.ID)), filepath.Join(s.dir, brokerPrefix+b.Host)
 	if b.ID == wire.NoBroker || !exists(byID) && exists(byHost) {
 		return byHost
 	}
 	return byID
+}
+
+// usedDirectory returns the name of the directory from which a running broker reads its certificate.
+func (b *securedBroker) usedDirectory() string { return filepath.Base(installedDirectory(b.config)) }
+
+// installedDirectory returns the directory in which the settings of a broker expect certificateFile, or "".
+func installedDirectory(settings map[string]string) string {
+	for _, key := range []string{node.KeyClusterTLSCert, addedListener + "ssl.keystore.location"} {
+		if dir, _, found := strings.Cut(settings[key], "/"+certificateFile); found {
+			return dir
+		}
+	}
+	return ""
+}
+
+// write creates files in --dir, except in a dry run.
+func (s *securing) write(files ...certs.File) error {
+	if s.dryRun {
+		return nil
+	}
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return err
+	}
+	return certs.Create(files...)
 }
 
 func exists(path string) bool {
@@ -39,7 +72,7 @@ func (s *securing) installed(b *securedBroker, file string) string {
 }
 
 // create writes the files that are missing. It also creates the user, unless the clients log in already. It returns
-// "created" for a new user, "exists" if the user existed already, or "" if no user is needed.
+// "created" or "would be created" for a new user, "exists" if the user existed already, or "" if no user is needed.
 func (s *securing) create(ctx context.Context, c *client.Client) (created string, err error) {
 	if s.ownUsers {
 		if err := s.checkSuperUser(ctx, c); err != nil {
@@ -48,9 +81,6 @@ func (s *securing) create(ctx context.Context, c *client.Client) (created string
 	}
 	if s.done() && s.ownUsers {
 		return "", nil // nothing is missing
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return "", err
 	}
 	var authority *certs.Authority
 	if s.any(func(b *securedBroker) bool { return b.plan.AddListener || b.plan.Certificates }) {
@@ -108,7 +138,7 @@ func (s *securing) authority() (*certs.Authority, error) {
 				b.ID, certificate, private)
 		}
 	}
-	authority, err := certs.NewAuthority("Troupe brokers", s.now)
+	authority, err := certs.NewAuthority(certs.OwnAuthority, s.now)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +146,7 @@ func (s *securing) authority() (*certs.Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	return authority, certs.Create(certs.File{Path: private, Content: key, Private: true}, certs.File{Path: certificate, Content: authority.Certificate()})
+	return authority, s.write(certs.File{Path: private, Content: key, Private: true}, certs.File{Path: certificate, Content: authority.Certificate()})
 }
 
 // gossipKeys returns the content of the file with the key that encrypts gossip. All brokers need the same key.
@@ -133,7 +163,7 @@ func (s *securing) gossipKeys() ([]byte, error) {
 		}
 	}
 	content = []byte(randomText() + "\n")
-	return content, certs.Create(certs.File{Path: path, Content: content, Private: true})
+	return content, s.write(certs.File{Path: path, Content: content, Private: true})
 }
 
 // randomText returns 32 random bytes in Base64.
@@ -170,8 +200,14 @@ func (s *securing) certify(b *securedBroker, authority *certs.Authority) ([]cert
 	}, err
 }
 
-// writeDirectory writes the directory of a broker. After a crash, the directory is complete or missing.
+// writeDirectory writes the directory of a broker, except in a dry run. After a crash, the directory is complete or missing.
 func (s *securing) writeDirectory(b *securedBroker, files []certs.File) error {
+	if s.dryRun {
+		return nil
+	}
+	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+		return err
+	}
 	temporary, err := os.MkdirTemp(s.dir, ".broker-") // with mode 0700
 	if err != nil {
 		return err
@@ -200,14 +236,13 @@ func (s *securing) bothSettings(b *securedBroker) []byte {
 		settings = append(settings, node.KeyListen, b.plan.Both.Listeners, node.KeyAdvertise, b.plan.Both.Advertised)
 	}
 	if b.plan.AddListener {
-		const listener = "listener.name.sasl_ssl."
 		settings = append(settings,
-			listener+"ssl.keystore.location", s.installed(b, certificateFile)+","+s.installed(b, privateKeyFile),
-			listener+"sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256")
+			addedListener+"ssl.keystore.location", s.installed(b, certificateFile)+","+s.installed(b, privateKeyFile),
+			addedListener+"sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256")
 		// Secrets such as ssl.keystore.password belong to another certificate, so the new listener must not inherit them.
 		for _, key := range b.secrets {
 			if strings.HasPrefix(key, "ssl.key") {
-				settings = append(settings, listener+key, "")
+				settings = append(settings, addedListener+key, "")
 			}
 		}
 	}
@@ -286,6 +321,9 @@ func (s *securing) createUser(ctx context.Context, c *client.Client) (string, er
 		if len(users) > 0 {
 			return "", fmt.Errorf("user %s exists, but %s does not: choose another name with --user", s.user, path)
 		}
+		if s.dryRun {
+			return "would be created", nil
+		}
 		var addresses []string
 		for i := range s.brokers {
 			if b := &s.brokers[i]; b.plan.AddListener {
@@ -306,6 +344,8 @@ func (s *securing) createUser(ctx context.Context, c *client.Client) (string, er
 		return "", fmt.Errorf("%s is for another user than %s: give the --user of the former run", path, s.user)
 	case len(users) > 0:
 		return "exists", nil
+	case s.dryRun:
+		return "would be created", nil
 	}
 	err = c.CreateUser(ctx, s.user, client.NewSecret(login["password"]))
 	if code := wire.Code(err); created && err != nil && code != wire.UnknownServerError && !code.Retriable() { // the cluster has refused the user
@@ -331,5 +371,5 @@ func (s *securing) writeClientSettings(addresses []string, password string) erro
 		"ssl.truststore.type", "PEM",
 		"ssl.truststore.location", trusted,
 	)
-	return certs.Create(certs.File{Path: filepath.Join(s.dir, clientFile), Content: content, Private: true})
+	return s.write(certs.File{Path: filepath.Join(s.dir, clientFile), Content: content, Private: true})
 }

@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -45,18 +45,24 @@ func futureBroker(ctx context.Context, flag, host string) (*securedBroker, error
 
 // newCluster writes the files for a cluster that does not exist yet. From the first start on, its clients need a user, and its
 // brokers need a certificate.
-func (s *securing) newCluster(cmd *cobra.Command, hosts []string, dryRun bool) error {
+func (s *securing) newCluster(cmd *cobra.Command, hosts []string) error {
 	var clients, join []string
 	for _, host := range hosts {
 		b, err := futureBroker(cmd.Context(), "new-cluster", strings.TrimSpace(host))
 		if err != nil {
 			return err
 		}
+		if s.any(func(other *securedBroker) bool { return strings.EqualFold(other.Host, b.Host) }) {
+			return usagef("--new-cluster names %s twice: start with one broker on this host, and add more with --add-broker", b.Host)
+		}
 		s.brokers = append(s.brokers, *b)
 		clients, join = append(clients, net.JoinHostPort(b.Host, clientPort)), append(join, net.JoinHostPort(b.Host, clusterPort))
 	}
+	if exists(s.dir) {
+		return fmt.Errorf("%s exists already: choose another directory for the new cluster with --dir", s.dir)
+	}
 	out := cmd.OutOrStdout()
-	if dryRun {
+	if s.dryRun {
 		for i := range s.brokers {
 			b := &s.brokers[i]
 			_, err := fmt.Fprintf(out, "%s would be created, with a certificate for %s\n",
@@ -66,12 +72,6 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string, dryRun bool) e
 			}
 		}
 		return nil
-	}
-	if exists(s.dir) {
-		return fmt.Errorf("%s exists already: choose another directory for the new cluster with --dir", s.dir)
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return err
 	}
 	authority, err := s.authority()
 	if err != nil {
@@ -106,8 +106,8 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string, dryRun bool) e
 2. Start each broker:
      troupe broker --data /var/lib/troupe --config %[4]s
 3. Log in as the user %[5]s, who may do everything:
-     troupe cluster health --wait --bootstrap %[6]s --command-config %[7]s
-`, s.dir, s.directory(first), s.install, s.installed(first, serverFile), s.user, clients[0], filepath.Join(s.dir, clientFile))
+     troupe cluster health --wait %[6]s
+`, s.dir, s.directory(first), s.install, s.installed(first, serverFile), s.user, s.loginHint(clients[0]))
 	return err
 }
 
@@ -130,8 +130,8 @@ func (s *securing) serverSettings(b *securedBroker, join []string) []byte {
 }
 
 // addBroker writes the directory of a broker that is to join the cluster later. The new broker gets the same listeners
-// as the present brokers, but on its own host.
-func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.Client, host string, dryRun bool) error {
+// as the present brokers, but on its own host, and on other ports if that host has a broker already.
+func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.Client, host string) error {
 	added, err := futureBroker(ctx, "add-broker", host)
 	if err != nil {
 		return err
@@ -148,21 +148,26 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	if err != nil {
 		return err
 	}
-	added.config = present.config
-	if added.plan, added.same, err = node.PlanNewBroker(present.config, present.hosts, host, s.authorizer); err != nil {
+	added.config, added.name = present.config, s.unusedName(host)
+	taken := s.takenPorts(added)
+	if added.plan, added.same, err = node.PlanNewBroker(present.config, present.hosts, host, s.authorizer, taken...); err != nil {
 		return err
 	}
 	dir := s.directory(added)
 	if exists(dir) {
-		return fmt.Errorf("%s exists already; delete it if the broker needs new files", dir)
-	}
-	out := cmd.OutOrStdout()
-	if dryRun {
-		_, err := fmt.Fprintf(out, "%s would be created, with a certificate for %s\n", dir, strings.Join(added.hosts, " "))
-		return err
+		return fmt.Errorf("%s exists already: start its broker before you add another one on this host, or delete it to get new files", dir)
 	}
 	keys, err := s.gossipKeys()
 	if err != nil {
+		return err
+	}
+	if len(taken) > 0 {
+		note(ctx, "%s has a broker already: clients reach the new one at %s; give it a configuration file and a data directory of its own",
+			host, cmp.Or(added.plan.Address, added.plan.Both.Listeners))
+	}
+	out := cmd.OutOrStdout()
+	if s.dryRun {
+		_, err := fmt.Fprintf(out, "%s would be created, with a certificate for %s\n", dir, strings.Join(added.hosts, " "))
 		return err
 	}
 	own := s.takeOver(added, present)
@@ -193,6 +198,15 @@ of the other brokers:
 	return printOwnFiles(out, own, present.secrets, host)
 }
 
+// unusedName returns a name for the directory of a new broker that no running broker has.
+func (s *securing) unusedName(host string) string {
+	name := brokerPrefix + host
+	for n := 2; s.any(func(b *securedBroker) bool { return b.usedDirectory() == name }); n++ {
+		name = fmt.Sprintf("%s%s-%d", brokerPrefix, host, n)
+	}
+	return name
+}
+
 // takeOver changes the settings that the new broker takes over from the present one. If a setting names a file in the
 // directory of the present broker, takeOver replaces it by the same file in the directory of the new broker. It
 // returns the settings that name files elsewhere, which the operator has to copy or create.
@@ -202,8 +216,8 @@ func (s *securing) takeOver(added, present *securedBroker) (own []node.Setting) 
 		if !strings.HasSuffix(one.Key, "store.location") {
 			continue
 		}
-		one.Value = strings.ReplaceAll(one.Value, s.installed(present, ""), s.installed(added, ""))
-		if !strings.HasPrefix(one.Value, s.installed(added, "")) {
+		one.Value = strings.ReplaceAll(one.Value, s.installed(present, "")+"/", s.installed(added, "")+"/")
+		if !strings.HasPrefix(one.Value, s.installed(added, "")+"/") {
 			own = append(own, *one)
 		}
 	}

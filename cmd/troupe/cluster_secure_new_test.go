@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -93,5 +94,80 @@ func TestClusterSecureKeepsListenersAndUsersOfOperator(t *testing.T) {
 	moved := append([]string{"cluster", "secure", "--dir", filepath.Join(c.dir, "elsewhere"), "--add-broker", host}, login...)
 	if got := inProcess(t, "", moved...); got.code != exitFailed || !strings.Contains(got.err, "need the same authority: give the --dir of the former run") {
 		t.Errorf("--add-broker without the authority: exit code = %d, messages = %s; want 1, and the files that are missing", got.code, got.err)
+	}
+}
+
+func TestDryRunOfClusterSecureAgreesWithRealRun(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	c := startOpenCluster(t, 1)
+	dir := filepath.Join(c.dir, "security")
+	secure := []string{"cluster", "secure", "--dir", dir, "-b", c.hosts[0] + ":" + c.port}
+	expectOutput(t, exitDone, "User admin: would be created", append(secure, "--dry-run")...)
+	if exists(dir) {
+		t.Errorf("%s exists after --dry-run, want no directory", dir)
+	}
+	expectOutput(t, exitDone, "User admin: created", secure...)
+	for _, dry := range []string{"--dry-run", "--dry-run=false"} {
+		expectOutput(t, exitDone, "User admin: exists", append(secure, dry)...)
+		expectOutput(t, exitFailed, "user admin exists, but", append(secure, dry, "--dir", dir+"2")...)
+		expectOutput(t, exitFailed, "is for another user", append(secure, dry, "--user", "root")...)
+		expectOutput(t, exitFailed, "exists already", append(secure, dry, "--new-cluster", "127.0.0.1")...)
+		expectOutput(t, exitUsage, "twice", append(secure, dry, "--new-cluster", "127.0.0.1,127.0.0.1")...)
+	}
+}
+
+func TestRenewFindsNamesOfMissingCertificateWithAndWithoutCluster(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	c := startOpenCluster(t, 1)
+	dir := filepath.Join(c.dir, "security")
+	secure := []string{"cluster", "secure", "--dir", dir, "--install-dir", dir, "-b", c.hosts[0] + ":" + c.port}
+	must(t, "", append(secure, "--yes", "--apply", c.restarts())...)
+	for _, stopped := range []bool{false, true} {
+		if stopped {
+			c.brokers[0].Kill()
+		}
+		if err := os.Remove(filepath.Join(dir, "broker-1", certificateFile)); err != nil {
+			t.Fatal(err)
+		}
+		if out := expectOutput(t, exitDone, c.hosts[0]+"  missing", append(secure, "--renew")...); strings.Contains(out, "from its settings") != stopped {
+			t.Errorf("output of --renew = %s\nwant names from the settings = %t", out, stopped)
+		}
+	}
+}
+
+func TestAddedBrokerStartsOnHostOfAnother(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	c, dir, login := startNewCluster(t, "no.such.key")
+	secure := append([]string{"cluster", "secure", "--dir", dir, "--install-dir", dir}, login...)
+	host := c.hosts[0]
+	expectOutput(t, exitDone, "has a broker already", append(secure, "--add-broker", host)...)
+	expectOutput(t, exitFailed, "start its broker before", append(secure, "--add-broker", host)...)
+	c.join(host, filepath.Join(dir, "broker-"+host+"-2"))
+	expectOutput(t, exitDone, "broker-"+host+"-3: created", append(secure, "--add-broker", host)...)
+	second, third := writtenSettings(filepath.Join(dir, "broker-"+host+"-2")), writtenSettings(filepath.Join(dir, "broker-"+host+"-3"))
+	for _, key := range []string{"listeners", "advertised.listeners", "cluster.listener", "cluster.advertise", "ssl.keystore.location"} {
+		if second[key] == third[key] {
+			t.Errorf("%s of both added brokers = %q, want different values", key, second[key])
+		}
+	}
+}
+
+func TestNewListenersAvoidPortsOfBrokersOnSameHost(t *testing.T) {
+	var s securing
+	for i, address := range []string{"host1:9092", "host1:9093", "host2:9092"} {
+		host, _, _ := strings.Cut(address, ":")
+		b := securedBroker{hosts: []string{host}, config: map[string]string{"listeners": "PLAINTEXT://" + address}}
+		b.ID, b.Host = wire.BrokerID(i), host
+		s.brokers = append(s.brokers, b)
+	}
+	for range 2 { // as in planAll
+		for i, want := range []string{"host1:9094", "host1:9095", "host2:9093"} {
+			if err := s.planFor(&s.brokers[i]); err != nil || s.brokers[i].plan.Address != want {
+				t.Errorf("new listener of broker %d = %s, %v; want %s", i, s.brokers[i].plan.Address, err, want)
+			}
+		}
 	}
 }

@@ -111,6 +111,9 @@ func completions(
 	var found []cobra.Completion
 	ctx, cancel := context.WithTimeout(withNotes(withLogin(cmd, nil), io.Discard), completionTimeout)
 	defer cancel()
+	if cmd.Flags().Changed(flagBootstrap) { // withLogin may have set it
+		bootstrap = cmd.Flag(flagBootstrap).Value.String()
+	}
 	err := withClient(ctx, bootstrap, func(ctx context.Context, c *client.Client) error {
 		all, err := list(ctx, c)
 		for _, name := range all {

@@ -20,6 +20,9 @@ import (
 )
 
 const (
+	flagBootstrap     = "bootstrap"
+	bootstrapVariable = "TROUPE_BOOTSTRAP"
+
 	defaultBootstrap = "127.0.0.1:9092"
 	defaultPort      = "9092"
 
@@ -31,7 +34,7 @@ const (
 
 // bootstrapFlag adds --bootstrap to a command that connects to a cluster.
 func bootstrapFlag(set *pflag.FlagSet, bootstrap *string) {
-	set.StringVarP(bootstrap, "bootstrap", "b", cmp.Or(os.Getenv("TROUPE_BOOTSTRAP"), defaultBootstrap),
+	set.StringVarP(bootstrap, flagBootstrap, "b", cmp.Or(os.Getenv(bootstrapVariable), defaultBootstrap),
 		"`addresses` of brokers, comma separated (TROUPE_BOOTSTRAP)")
 	loginFlags(set)
 }

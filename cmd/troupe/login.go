@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,7 +45,7 @@ var (
 
 // loginFlags adds the flags for TLS and authentication.
 func loginFlags(set *pflag.FlagSet) {
-	set.String(flagCommandConfig, os.Getenv("TROUPE_COMMAND_CONFIG"), "`file` with the client settings of Kafka's tools (TROUPE_COMMAND_CONFIG)")
+	set.String(flagCommandConfig, os.Getenv("TROUPE_COMMAND_CONFIG"), "`file` of Kafka's tools with brokers, TLS and login (TROUPE_COMMAND_CONFIG)")
 	set.Bool(flagTLS, false, "encrypt the connections")
 	set.String(flagTLSCA, os.Getenv("TROUPE_TLS_CA"), "encrypt, and trust the authorities in this `file` (TROUPE_TLS_CA)")
 	set.String(flagLogin, os.Getenv("TROUPE_LOGIN"), "`name` of the user to authenticate as (TROUPE_LOGIN)")
@@ -62,11 +63,14 @@ type securedKey struct{}
 
 // withLogin returns a context from which connect gets the TLS settings and the user of a command. The command reads the files
 // with these settings when it first connects. If std is nil, the command does not ask for a missing password.
+// withLogin also sets --bootstrap, if the brokers come from --command-config.
 func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	if std == nil {
 		std = &streams{in: strings.NewReader("")}
 	}
-	return context.WithValue(cmd.Context(), securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std) }))
+	config := &commandConfig{flags: cmd.Flags()}
+	config.supplyBootstrap()
+	return context.WithValue(cmd.Context(), securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std, config) }))
 }
 
 // secure adds TLS and the user to the configuration of a client.
@@ -80,20 +84,15 @@ func secure(ctx context.Context, cfg *client.Config) error {
 	return err
 }
 
-func readLogin(cmd *cobra.Command, std streams) (s secured, err error) {
+func readLogin(cmd *cobra.Command, std streams, config *commandConfig) (s secured, err error) {
 	set := cmd.Flags()
 	if set.Lookup(flagLogin) == nil {
 		return s, nil
 	}
 	value := func(flag string) string { return set.Lookup(flag).Value.String() }
-	settings := make(map[string]string)
-	if path := value(flagCommandConfig); path != "" {
-		if path, err = input.Path(path, os.Getenv("HOME")); err != nil {
-			return s, err
-		}
-		if settings, err = readSettings(path); err != nil {
-			return s, err
-		}
+	settings, err := config.read()
+	if err != nil {
+		return s, err
 	}
 	protocol := strings.ToUpper(cmp.Or(settings["security.protocol"], "PLAINTEXT"))
 	if !slices.Contains(securityProtocols, protocol) {
@@ -183,11 +182,18 @@ func readPasswordLogin(ctx context.Context, std streams, user, file string, sett
 	return client.Password(named, password), nil
 }
 
-// explainLogin returns an error that names a missing flag, if err shows that the command needs this flag to connect. For other
-// errors it returns nil.
+// explainLogin returns an error with a remedy, if err shows that a flag is missing or that a certificate has expired. For
+// other errors it returns nil.
 func explainLogin(err error) error {
 	var certificate *tls.CertificateVerificationError
+	var invalid x509.CertificateInvalidError
 	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		remedy := "replace it"
+		if invalid.Cert.Issuer.CommonName == certs.OwnAuthority {
+			remedy = `run "troupe cluster secure --renew", and copy the files that it names`
+		}
+		return fmt.Errorf("the certificate %.100q is not valid: %s; if the clock is right, %s", invalid.Cert.Subject, invalid.Detail, remedy)
 	case errors.As(err, &certificate):
 		return fmt.Errorf("%w; --%s names the file with the authority of the cluster", err, flagTLSCA)
 	case errors.Is(err, client.ErrNotAuthenticated) && strings.Contains(err.Error(), "needs a user"):
