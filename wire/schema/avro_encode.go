@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
@@ -259,8 +258,8 @@ func (e *avroEncoder) union(t *avroType, value any, depth int) error {
 	if hasTag {
 		return branch(tag, wrapper[0].value)
 	}
-	if t.tagged {
-		failure = nil // the last branch is no more likely to be meant than the others
+	if t.tagged || failure == nil {
+		return mismatch(value, t.choices())
 	}
-	return cmp.Or(failure, mismatch(value, t.choices()))
+	return failure
 }

@@ -22,7 +22,7 @@ func newOutput(dst, input []byte) output {
 }
 
 // maxSteps limits the work of matching JSON with a schema, whose alternatives can multiply at each level.
-func maxSteps(json []byte) int { return 100_000 + 100*len(json) }
+func maxSteps(json []byte) int { return min(100_000+100*len(json), 500_000+2*len(json)) }
 
 func (o *output) check(depth int) error {
 	if depth > maxDepth {

@@ -162,7 +162,7 @@ func (r *Registry) load(id ID) (result loaded) {
 	if outage, down := errors.AsType[outageError](err); down {
 		return loaded{err: outage, down: true}
 	} else if err != nil {
-		return loaded{err: fmt.Errorf("schema %s: %w", id, err)}
+		result.err = fmt.Errorf("schema %s: %w", id, err)
 	}
 	return result
 }
@@ -223,6 +223,8 @@ func (r *Registry) explain(err error) error {
 			return fmt.Errorf("not found in the schema registry at %s", r.address)
 		case code == http.StatusUnauthorized:
 			return outageError{describe("needs a valid user and password (%s)", status)}
+		case code == http.StatusForbidden: // the user may have access to other schemas
+			return describe("needs a valid user and password with access to this schema (%s)", status)
 		case code < http.StatusBadRequest:
 			return outageError{describe("redirects to another address (%s); use that address as its URL", status)}
 		case code == http.StatusTooManyRequests || code > http.StatusInternalServerError:

@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/bits"
 	"sync"
@@ -55,7 +56,7 @@ type idClass struct {
 
 type loaded struct {
 	schema *Schema
-	bytes  int
+	bytes  int // of the texts; 0 unless all of them were fetched
 	err    error
 	down   bool // whether err concerns the whole registry
 }
@@ -82,7 +83,7 @@ func (c *cache) lookup(ctx context.Context, part Part, id ID) (*Schema, error) {
 	c.mu.Lock()
 	if cached, ok := c.schemas[key]; ok {
 		c.mu.Unlock()
-		return cached.schema, nil
+		return cached.schema, cached.err
 	}
 	running, err := c.ask(key, idClass{part, (bits.Len32(uint32(id.Number)) + 7) / 8})
 	c.mu.Unlock()
@@ -131,11 +132,13 @@ func (c *cache) run(key cacheKey, class idClass, r *request, began time.Time) {
 	delete(c.requests, key)
 	c.outage = failure{}
 	switch now := c.now(); {
-	case r.err == nil:
+	case r.err == nil || r.bytes > 0: // an id never changes its schema, so an error of the compiler is final
 		delete(c.failures, key)
 		c.store(key, r.loaded)
-	case r.down || now.Sub(began) >= slowFailure:
+	case r.down:
 		c.outage = failure{r.err, now.Add(probeInterval)}
+	case now.Sub(began) >= slowFailure:
+		c.outage = failure{fmt.Errorf("the schema registry is too slow; its last failure: %w", r.err), now.Add(probeInterval)}
 	default:
 		if len(c.failures) >= maxFailures {
 			maps.DeleteFunc(c.failures, func(_ cacheKey, f failure) bool { return now.After(f.retryAt) })

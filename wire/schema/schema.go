@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"sync"
 )
 
 // MaxBytes limits the text of a schema together with all its references.
@@ -75,11 +76,16 @@ func Parse(message string, files ...File) (*Schema, error) {
 	return s, nil
 }
 
+// compiling lets one compilation run at a time, because the largest schemas need hundreds of megabytes meanwhile.
+var compiling sync.Mutex
+
 func compile(kind string, files []File) (_ *Schema, err error) {
 	defer guard(&err)
 	if err := checkSize(files); err != nil {
 		return nil, err
 	}
+	compiling.Lock()
+	defer compiling.Unlock()
 	var c codec
 	switch kind {
 	case typeAvro:

@@ -1,0 +1,130 @@
+package schema
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+const protoAll = `syntax = "proto3"; package t;
+import "google/protobuf/any.proto"; import "google/protobuf/struct.proto"; import "google/protobuf/timestamp.proto";
+import "google/protobuf/duration.proto"; import "google/protobuf/wrappers.proto"; import "google/protobuf/empty.proto";
+message All {
+	enum E { A = 0; B = 1; }
+	All next = 1; string full_name = 2; repeated sint32 list = 3; map<int32, string> names = 4; map<string, All> others = 5;
+	oneof choice { int32 left = 6; All right = 7; }
+	google.protobuf.Any any = 8; google.protobuf.Value value = 9; google.protobuf.Timestamp at = 10;
+	google.protobuf.Duration took = 11; google.protobuf.Int64Value wrapped = 12; optional bool flag = 13; E e = 14;
+	bytes raw = 15; float f = 16; double d = 17; uint64 u64 = 18; sint64 s64 = 19; sfixed32 sf32 = 20; fixed32 f32 = 21;
+	repeated All many = 22;
+}`
+
+var protoCases = []string{
+	`{}`,
+	`{"fullName":"é\n","list":[-1,2],"names":{"-1":"a","0":""},"others":{"k":{"left":0}},"flag":false,"e":"B","left":-3}`,
+	`{"right":{"e":9},"next":{"raw":"AP8="},"names":{"0":"b"},"many":[{},{}],"at":"1969-12-31T23:59:59.120Z"}`,
+	`{"f":0.1,"d":"NaN","u64":"18446744073709551615","s64":-5,"sf32":-1,"f32":4294967295,"next":{"e":1}}`,
+	`{"value":{"a":[1,null,"x",true,{}]},"took":"-1.5s","wrapped":0,"any":{"@type":"x/t.All","left":1}}`,
+	`{"value":null,"any":{"@type":"x/google.protobuf.Timestamp","value":"2026-01-01T00:00:00.000001Z"}}`,
+}
+
+// wantSameAsLibrary compares the decoder with protojson.
+func wantSameAsLibrary(t *testing.T, s *Schema, payload []byte) {
+	t.Helper()
+	m := s.codec.(*protoMessage)
+	message := dynamicpb.NewMessage(m.descriptor)
+	if err := (proto.UnmarshalOptions{Resolver: m.set.types}).Unmarshal(payload, message); err != nil {
+		t.Fatal(err)
+	}
+	want, err := protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true, Resolver: m.set.types}.Marshal(message)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := s.Decode(nil, payload)
+	if err != nil || !sameJSON(got, want) {
+		t.Errorf("decode %x = %s, %v; want %s", payload, got, err, want)
+	}
+}
+
+func sameJSON(a, b []byte) bool {
+	var x, y any
+	return json.Unmarshal(a, &x) == nil && json.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
+}
+
+// Two payloads in a row have fields out of order, messages to merge, and oneofs and map entries to replace.
+func TestProtobufAgreesWithLibrary(t *testing.T) {
+	s := mustParse(t, "a.proto", protoAll)
+	for _, first := range protoCases {
+		for _, second := range protoCases {
+			wantSameAsLibrary(t, s, append(mustEncode(t, s, first), mustEncode(t, s, second)...))
+		}
+	}
+	s = mustParse(t, "a.proto", `message M { required int32 a = 1; repeated group G = 2 { repeated int32 b = 1; }
+		optional int32 c = 3 [default = 5]; extensions 9; } extend M { optional string x = 9; }`)
+	wantSameAsLibrary(t, s, mustEncode(t, s, `{"a":0,"G":[{"b":[1,2]},{}],"[x]":"y"}`))
+}
+
+func TestProtobufAcceptsDescriptorInBase64(t *testing.T) {
+	descriptor, err := proto.Marshal(protodesc.ToFileDescriptorProto(mustParse(t, "a.proto", protoAll).codec.(*protoMessage).set.root))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := mustParse(t, "b.proto", base64.StdEncoding.EncodeToString(descriptor))
+	wantSameAsLibrary(t, s, mustEncode(t, s, protoCases[1]))
+}
+
+func TestProtobufHasImportsThatRegistriesBuildIn(t *testing.T) {
+	text := `syntax = "proto3";`
+	for name := range builtInProtos {
+		text += fmt.Sprintf("import %q;", name)
+	}
+	s := mustParse(t, "a.proto", text+`message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = { params: [{key: "scale", value: "2"}] }]; }`)
+	wantJSON(t, s, []byte{10, 2, 24, 2}, `{"d":{"value":"","precision":0,"scale":2}}`)
+}
+
+func TestProtobufRefusesHostilePayloadsAndUnknownFields(t *testing.T) {
+	s := mustParse(t, "a.proto", protoAll)
+	var nested, anys []byte
+	for range 2 * maxDepth {
+		nested = protowire.AppendBytes([]byte{10}, nested)
+		anys = protowire.AppendBytes([]byte("\x0a\x13google.protobuf.Any\x12"), anys)
+	}
+	for _, c := range [][2]string{
+		{string(nested), "too deeply"},
+		{string(protowire.AppendBytes([]byte{0x42}, anys)), "too deeply"},
+		{strings.Repeat("\x0b", 1<<20), "not valid Protobuf"},
+		{"\x30\x01\x00", "not valid Protobuf"},
+		{"\x12\xff\xff\xff\xff\x0f", "ends too early"},
+		{"\x12\x01\xff", "field full_name: the text is not UTF-8"},
+		{"\x10\x01", "expected string"},
+		{"\xf8\x01\x01", "no field with the number 31"},
+		{"\x42\x03\x0a\x01x", `"x" is neither`},
+	} {
+		_, err := s.Decode(nil, []byte(c[0]))
+		wantError(t, c[0], err, c[1])
+	}
+	_, err := s.Encode(nil, []byte(`{"next":{"typo":1}}`))
+	wantError(t, "an unknown field", err, `message t.All: unknown field "typo"`)
+}
+
+func TestFieldsShowsProtobufByNumbers(t *testing.T) {
+	payload := mustEncode(t, mustParse(t, "a.proto", protoAll), `{"full_name":"hi","left":-3,"raw":"AP8=","d":9.5,"f32":7,"many":[{"e":1},{"e":2}]}`)
+	want := `{"2":"hi","6":-3,"15":"AP8=","17":9.5,"21":7,"22":[{"14":1},{"14":2}]}`
+	if got, ok := Fields(payload); !ok || string(got) != want {
+		t.Errorf("fields = %s, %v; want %s", got, ok, want)
+	}
+	for _, other := range []string{"", "\x00\x01", "\x0a\x05x", `{"a":1}`} {
+		if got, ok := Fields([]byte(other)); ok {
+			t.Errorf("fields of %q = %s, want none", other, got)
+		}
+	}
+}
