@@ -39,6 +39,7 @@ func (o *Observer) Sample() {
 	defer timer.Stop()
 	o.Sys.Go(o.followDisks)
 	o.Sys.Go(o.followBrokers)
+	o.Sys.Go(func() { o.Sys.Every(lagInterval, o.sampleLags) })
 	for first := true; ; first = false { // the first interval is incomplete, so it gets no sample
 		select {
 		case <-timer.C:
@@ -52,8 +53,10 @@ func (o *Observer) Sample() {
 			if o.Clients.Connections != nil {
 				connections = o.Clients.Connections()
 			}
+			interval := intervalAt(now.Round(wire.SampleTime)) - 1
+			o.sampleTopics(interval)
 			o.history.add(wire.Sample{
-				Interval: intervalAt(now.Round(wire.SampleTime)) - 1, Traffic: traffic,
+				Interval: interval, Traffic: traffic,
 				Typical: during.Quantile(0.5), Slow: during.Quantile(0.99), Connections: connections,
 			})
 		}

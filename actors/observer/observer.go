@@ -8,7 +8,7 @@
 //
 // A broker collects the reports of all brokers at most every two seconds, however many browsers ask for them. If another broker
 // does not answer in time, the merged report lacks the data of that broker, and gives the reason. While no browser asks, the
-// brokers only take samples.
+// brokers only take samples. trends.go has the histories of single topics and groups.
 //
 // Start with Observer.Cluster.
 package observer
@@ -65,8 +65,10 @@ type Observer struct {
 	Config
 
 	started time.Time
-	history history   // of this broker, since it started
-	brokers histories // of all brokers
+	history history                // of this broker, since it started
+	brokers histories              // of all brokers
+	traffic timeline[wire.Traffic] // of the topics at this broker
+	lags    timeline[int64]        // of the groups that this broker coordinates
 	uses    diskUses
 	actors  actorLists
 	groups  *system.Recent[groupFigures]
@@ -93,6 +95,9 @@ func New(cfg Config) *Observer {
 	}))
 	cfg.Sys.Forwards.Handle(wire.KindProbeStore, system.Answering(func(ctx context.Context, q *wire.ProbeStore) (wire.Message, error) {
 		return o.Tiers.Probe(ctx, q), nil
+	}))
+	cfg.Sys.Forwards.Handle(wire.KindTrend, system.Answering(func(_ context.Context, q *wire.TrendRequest) (wire.Message, error) {
+		return o.trendHere(q), nil
 	}))
 	return o
 }

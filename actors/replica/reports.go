@@ -16,6 +16,17 @@ func (ps *Partitions) Measure(elapsed time.Duration) wire.Traffic {
 	return ps.appended.measure(elapsed)
 }
 
+// BusyTopics yields the topics for which the last call of Measure has found traffic. It holds a lock meanwhile.
+func (ps *Partitions) BusyTopics(yield func(string, wire.Traffic) bool) {
+	ps.appended.mu.Lock()
+	defer ps.appended.mu.Unlock()
+	for name, count := range ps.appended.topics {
+		if count.recent != (wire.Traffic{}) && !yield(name, count.recent) {
+			return
+		}
+	}
+}
+
 // Topics describes the topics that this broker serves as a leader or as a follower. It returns the
 // wire.MaxReportedTopics topics with the most traffic, and the number of the others.
 func (ps *Partitions) Topics() (topics []wire.TopicReport, leftOut int) {

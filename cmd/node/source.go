@@ -96,6 +96,13 @@ func (s source) Observe(ctx context.Context) *wire.ClusterReport {
 	return s.n.broker.Observe(ctx)
 }
 
+func (s source) Trend(ctx context.Context, q *wire.TrendRequest) *wire.Trend {
+	if !s.n.serving.Load() {
+		return new(wire.Trend)
+	}
+	return s.n.broker.Trend(ctx, q)
+}
+
 func (s source) GroupProgress(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error) {
 	if !s.n.serving.Load() {
 		return nil, errNotServing

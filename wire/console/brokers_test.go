@@ -89,7 +89,7 @@ func TestBrokersPageShowsDisksReassignmentsAndTransactions(t *testing.T) {
 			"billing-1", "3\u00a0min", "billing <small>10.0.0.7</small>", `<a href="/topics/orders/records?partition=0">orders/0</a>`, ">hanging<",
 		},
 		"/": {
-			"<a href=\"/brokers/1#disks\">A disk of broker 1 will be full in 2\u00a0days.</a>", `class="health warn"`,
+			"<a href=\"/brokers/1#disks\">A disk of broker 1 will be full in 2\u00a0days.</a>", `class="health note"`,
 			`<a href="/brokers/1#disks">broker 1, /more</a>`, "82&nbsp;%",
 			`<a href="/explain?topic=orders&amp;partition=0" title="Why?">orders/0</a> <span class="bad">offline</span>`,
 		},

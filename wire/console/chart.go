@@ -12,11 +12,11 @@ import (
 // template "chart" draws the lines as SVG, so the page needs no script for them.
 type chart struct {
 	Title string
-	Note  string // what exactly the lines show, for a tooltip
-	Top   string // value at the upper edge
-	Peak  string // largest value, if it is above the upper edge of the chart; otherwise ""
-	Since string // time at the left edge
-	Width int    // width of the SVG's view box: the largest number of points in a line; the height is chartHeight
+	Note  string    // what exactly the lines show, for a tooltip
+	Scale [3]string // values at the upper edge, in the middle and at the lower edge
+	Peak  string    // largest value, if it is above the upper edge of the chart; otherwise ""
+	Since string    // time at the left edge
+	Width int       // width of the SVG's view box: the largest number of points in a line; the height is chartHeight
 	Lines []line
 }
 
@@ -42,10 +42,10 @@ var spans = []span{
 	{"1 hour ago", wire.MaxSamples, 4},
 }
 
-// spanOf returns the shortest span that covers a history.
-func spanOf(history []wire.Sample) span {
+// spanOf returns the shortest span that covers some samples.
+func spanOf(samples []point) span {
 	for _, s := range spans {
-		if len(history) <= s.samples {
+		if len(samples) == 0 || samples[len(samples)-1].at-samples[0].at < int64(s.samples) {
 			return s
 		}
 	}
@@ -58,26 +58,69 @@ type series struct {
 	value func(*wire.Sample) int64
 }
 
+// curve has the values of one line, oldest first.
+type curve struct {
+	name   string
+	points []point
+}
+
+// point is a value with the number of its interval: see wire.Sample.
+type point struct{ at, value int64 }
+
 // newChart returns a chart of a history. It calls format to turn a value into text.
 func newChart(title, note string, history []wire.Sample, format func(int64) string, lines ...series) chart {
-	over := spanOf(history)
-	c := chart{Title: title, Note: note, Since: over.name, Width: over.samples / over.step, Lines: make([]line, len(lines))}
-	points := make([][]int64, len(lines))
+	curves := make([]curve, len(lines))
 	for i, l := range lines {
-		points[i] = pointsOf(history, int64(over.step), l.value)
+		curves[i].name = l.name
+		for j := range history {
+			curves[i].points = append(curves[i].points, point{history[j].Interval, l.value(&history[j])})
+		}
 	}
-	top, peak := scaleOf(points)
-	if c.Top = format(top); peak > top {
+	return drawChart(title, note, format, scaleOf, curves...)
+}
+
+// drawChart returns a chart of curves that cover the same time. The function scale is scaleOf or wholeScale.
+func drawChart(title, note string, format func(int64) string, scale func([][]int64) (top, peak int64), curves ...curve) chart {
+	over := spanOf(curves[0].points)
+	c := chart{Title: title, Note: note, Since: over.name, Width: over.samples / over.step, Lines: make([]line, len(curves))}
+	means, values := make([][]point, len(curves)), make([][]int64, len(curves))
+	for i, l := range curves {
+		means[i] = meansOf(l.points, int64(over.step))
+		for _, p := range means[i] {
+			values[i] = append(values[i], p.value)
+		}
+	}
+	top, peak := scale(values)
+	top = roundUp(top, format)
+	if c.Scale = [3]string{format(top), format(top / 2), "0"}; peak > top {
 		c.Peak = format(peak)
 	}
-	for i, l := range lines {
+	for i, l := range curves {
 		var now int64
-		if len(history) > 0 {
-			now = l.value(&history[len(history)-1])
+		if len(l.points) > 0 {
+			now = l.points[len(l.points)-1].value
 		}
-		c.Lines[i] = line{Name: l.name, Now: format(now), Path: pathOf(points[i], c.Width, top)}
+		c.Lines[i] = line{Name: l.name, Now: format(now), Path: pathOf(means[i], over, top)}
 	}
 	return c
+}
+
+// roundUp returns a round value for the upper edge of a chart. The value is so large that its half is not shown as 0.
+func roundUp(top int64, format func(int64) string) int64 {
+	for power := int64(10); power < 1e18; power *= 10 {
+		for _, digit := range []int64{1, 2, 3, 4, 6, 8} {
+			if round := digit * power; round >= top && format(round/2) != format(0) {
+				return round
+			}
+		}
+	}
+	return top
+}
+
+// wholeScale is like scaleOf, but keeps short peaks within the chart.
+func wholeScale(lines [][]int64) (top, peak int64) {
+	_, peak = scaleOf(lines)
+	return peak, peak
 }
 
 // burst is a factor. If the largest value exceeds burst * 90th percentile, the upper edge of the chart is at twice the
@@ -101,36 +144,40 @@ func scaleOf(lines [][]int64) (top, peak int64) {
 	return peak, peak
 }
 
-// pointsOf divides a history into groups of consecutive samples, and returns the mean of each group. step is the number of samples in
-// a group. Each sample stays in its group when the page is updated, so the line moves, but keeps its form.
-func pointsOf(history []wire.Sample, step int64, value func(*wire.Sample) int64) (points []int64) {
-	for from := 0; from < len(history); {
+// meansOf divides samples into groups, and returns the mean of each group. step is the number of intervals in a group. Each
+// sample stays in its group when the page is updated, so the line moves, but keeps its form.
+func meansOf(samples []point, step int64) (means []point) {
+	for from := 0; from < len(samples); {
 		to, sum := from, int64(0)
-		for ; to < len(history) && history[to].Interval/step == history[from].Interval/step; to++ {
-			sum += value(&history[to])
+		for ; to < len(samples) && samples[to].at/step == samples[from].at/step; to++ {
+			sum += samples[to].value
 		}
-		points = append(points, sum/int64(to-from))
+		means = append(means, point{samples[from].at / step * step, sum / int64(to-from)})
 		from = to
 	}
-	return points
+	return means
 }
 
+// maxGap is the largest number of intervals between two points that a line connects.
+const maxGap = int64(45 * time.Second / wire.SampleTime)
+
 // pathOf returns the SVG path of a line through the points. The last point is at the right edge of the chart.
-func pathOf(points []int64, width int, top int64) string {
+func pathOf(points []point, over span, top int64) string {
 	path := make([]byte, 0, 8*len(points)+8)
-	first := width - len(points) + 1
-	for i, value := range points {
+	begins := func(i int) bool { return i == 0 || i == len(points) || points[i].at-points[i-1].at > maxGap }
+	for i, p := range points {
 		command := byte('L')
-		if i == 0 {
+		if begins(i) {
 			command = 'M'
 		}
+		age := points[len(points)-1].at - p.at
 		path = append(path, command)
-		path = strconv.AppendInt(path, int64(max(first+i, 0)), 10)
+		path = strconv.AppendInt(path, max(int64(over.samples)-age, 0)/int64(over.step), 10)
 		path = append(path, ' ')
-		path = strconv.AppendInt(path, chartHeight-int64(float64(min(value, top))/float64(top)*(chartHeight-2)), 10)
-	}
-	if len(points) == 1 {
-		path = append(path, "h-1"...) // a line needs two points
+		path = strconv.AppendInt(path, chartHeight-int64(float64(min(p.value, top))*chartHeight/float64(top)), 10)
+		if begins(i) && begins(i+1) {
+			path = append(path, "h-1"...) // a line needs two points
+		}
 	}
 	return string(path)
 }

@@ -1,8 +1,12 @@
 package console
 
 import (
+	"net/http"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 func TestShortBurstDoesNotFlattenChart(t *testing.T) {
@@ -21,5 +25,28 @@ func TestShortBurstDoesNotFlattenChart(t *testing.T) {
 		if top, peak := scaleOf(c.lines); top != c.top || peak != c.peak {
 			t.Errorf("%s: upper edge and largest value = %d and %d, want %d and %d", name, top, peak, c.top, c.peak)
 		}
+	}
+}
+
+func TestTopicsAndGroupsHaveChartsWithScale(t *testing.T) {
+	broker, config, listener := newFakeBroker(), DefaultConfig(), listen(t)
+	config.Now = func() time.Time { return time.Unix(0, 0).Add(1000 * wire.SampleTime) }
+	broker.group.Group.Group, broker.group.Partitions = "billing", []wire.PartitionProgress{{Topic: "orders", Lag: 100}}
+	broker.trends = map[wire.TrendRequest]wire.Trend{
+		{Topic: "orders"}: {
+			History: []wire.Sample{{Interval: 998}, {Interval: 999, Traffic: wire.Traffic{RecordsIn: 950}}},
+			Missing: []wire.MissingReport{{Broker: 3, Reason: "it is fenced"}},
+		},
+		{Group: "billing"}: {Lags: []wire.LagSample{{Interval: 1, Lag: 9999}, {Interval: 950}, {Interval: 953, Lag: 400}, {Interval: 997, Lag: 200}}},
+	}
+	serveOn(t, listener, broker, config)
+	for path, want := range map[string][]string{
+		"/topics/orders": {"<span>200</span><span>100</span><span>0</span>", `d="M59 100L60 5"`, "broker 3 may be missing above: it is fenced"},
+		// The line has a gap where the lag is unknown.
+		"/groups/show?group=billing": {"<span>400</span><span>200</span><span>0</span>", `d="M10 100L13 0M57 50L60 75"`},
+		"/":                          {"<span>2\u00a0µs</span><span>1\u00a0µs</span><span>0</span>"},
+	} {
+		_, _, body := get(t, request(t, http.MethodGet, "http://"+listener.Addr().String()+path))
+		wantTexts(t, path, body, want...)
 	}
 }

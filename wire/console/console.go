@@ -88,6 +88,8 @@ type Source interface {
 	// Observe returns a report about all brokers, topics and groups, or nil before this broker serves clients. The caller must not
 	// change the report.
 	Observe(ctx context.Context) *wire.ClusterReport
+	// Trend returns the history of a topic or a group. It is empty before this broker serves clients.
+	Trend(ctx context.Context, q *wire.TrendRequest) *wire.Trend
 	// GroupProgress describes a group, and explains why it is behind. The result names only the resources for which the function
 	// sees returns true.
 	GroupProgress(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error)

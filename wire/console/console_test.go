@@ -27,6 +27,7 @@ type fakeBroker struct {
 	configs     []wire.ConfigEntry
 	deadLetters map[wire.GroupID]string
 	report      *wire.ClusterReport
+	trends      map[wire.TrendRequest]wire.Trend
 
 	group     wire.GroupProgress
 	groups    []wire.GroupReport // more groups in the report of the cluster
@@ -76,6 +77,11 @@ func (b *fakeBroker) Security() Security {
 func (b *fakeBroker) TopicConfigs(string) []wire.ConfigEntry { return b.configs }
 func (b *fakeBroker) DeadLetterTopic(group wire.GroupID) string {
 	return b.deadLetters[group]
+}
+
+func (b *fakeBroker) Trend(_ context.Context, q *wire.TrendRequest) *wire.Trend {
+	trend := b.trends[*q]
+	return &trend
 }
 
 func (b *fakeBroker) WatchGroup(ctx context.Context, id wire.GroupID, sees func(wire.Resource) bool) (*wire.GroupProgress, error) {
@@ -368,7 +374,7 @@ func TestPagesSayWhatHappensIfBrokerFails(t *testing.T) {
 	broker.next = wire.Outlook{Topic: "orders", Broker: 1, Leader: 2, State: wire.StateWarning, Text: "Broker 2 leads next, but producers wait."}
 	broker.diagnosis.Outlooks = []wire.Outlook{broker.next}
 	address := serve(t, broker)
-	const next = `<a class="warn" href="/explain?topic=orders&amp;partition=0" title="Broker 2 leads next, but producers wait.">broker 2 leads, acks=all fails</a>`
+	const next = `<a class="risk" href="/explain?topic=orders&amp;partition=0" title="Broker 2 leads next, but producers wait.">broker 2 leads, acks=all fails</a>`
 	for path, wants := range map[string][]string{
 		"/topics/orders":                    {next},
 		"/brokers/1":                        {"If broker 1 fails now", "Clients cannot use some partitions.", next},

@@ -54,7 +54,7 @@ type balanceMoveRow struct {
 func (c *Console) balance(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), balanceTime)
 	defer cancel()
-	page := balancePage{frame: c.frame(r, "Balance · Troupe"), Class: "warn"}
+	page := balancePage{frame: c.frame(r, "Balance · Troupe"), Class: "note"}
 	page.Balance, page.Err = c.source.Balance(ctx)
 	if page.Err != nil && ctx.Err() != nil {
 		page.Err = wire.Errorf(wire.RequestTimedOut, "the controller does not answer")

@@ -41,7 +41,7 @@ func TestBalancePageShowsSharesMovesAndBlockers(t *testing.T) {
 		want   []string
 	}{
 		"moving": {want: []string{
-			`class="health warn"`, "The cluster is moving replicas.", "the brokers are not steady yet (3\u00a0min left).",
+			`class="health note"`, "The cluster is moving replicas.", "the brokers are not steady yet (3\u00a0min left).",
 			`width="100" height="10"/><line x1="50"`, `width="0" height="10"/><line x1="50"`, "4.0\u00a0GiB <small>of 2.0\u00a0GiB", "12 <small>of 6",
 			"75&nbsp;%", "4\u00a0min", "256.0\u00a0MiB", "shares: broker 2 is empty", "unknown</span>",
 			"1 <code>/disk2</code>", "2 more moves are not shown", `<a href="/topics/access-log">access-log</a>`,

@@ -107,6 +107,7 @@ type groupPage struct {
 	Partitions []groupPartitionRow
 	Members    []groupMemberRow
 	Rebalances []rebalanceRow
+	Trend      trend
 	Pager      pager // for the list Partitions
 }
 
@@ -150,6 +151,7 @@ func (c *Console) group(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page.fill(r, progress, c.config.Now())
+	page.Trend = c.groupTrend(r, wire.GroupID(name), page.Lag)
 	c.render(w, http.StatusOK, "group.html", page)
 }
 

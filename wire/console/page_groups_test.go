@@ -59,7 +59,7 @@ func TestGroupPagesShowLagAndCause(t *testing.T) {
 		{"/topics/orders", 200, `<a href="/groups/show?group=billing">billing</a></td><td class="n">12`},
 		{"/topics/access-log", 200, "No group has committed an offset in this topic."},
 		{"/", 200, `Group billing is behind. <a href="/groups/show?group=billing">Why is billing behind?</a>`},
-		{"/", 200, `<section class="health warn"`},
+		{"/", 200, `<section class="health note"`},
 		{"/groups/show", 404, "does not exist"},
 		{"/explain?topic=orders&partition=0", 200, "Broker 2 is not running."},
 		{"/explain?topic=missing&partition=0", 404, "does not exist"},
@@ -182,7 +182,7 @@ func TestOverviewNamesShareGroupsWhoseRecordsWait(t *testing.T) {
 	}
 	address = serve(t, broker)
 	body := overview()
-	for _, want := range []string{"Records of share group s4 wait for members. The oldest record is 5\u00a0min old.", `href="/groups?filter=s2#shares"`, "Records of 1 more share group wait", `<section class="health warn"`} {
+	for _, want := range []string{"Records of share group s4 wait for members. The oldest record is 5\u00a0min old.", `href="/groups?filter=s2#shares"`, "Records of 1 more share group wait", `<section class="health note"`} {
 		if !strings.Contains(body, want) {
 			t.Errorf("the overview has no %q:\n%s", want, body)
 		}

@@ -29,7 +29,7 @@ type overviewPage struct {
 
 // healthNote is the health of the cluster in one sentence, with the most important reason and what to do about it.
 type healthNote struct {
-	Class    string // CSS class: good, warn or bad
+	Class    string // CSS class: good or note for a healthy cluster, otherwise warn or bad
 	Sentence string
 	Reason   string // "" if there is none
 	Advice   string
@@ -60,7 +60,7 @@ func (c *Console) overview(w http.ResponseWriter, r *http.Request) {
 		page.Health.Alert = diskAlert(page.Brokers)
 		page.Backups = noteBackups(c.source.Backups(), len(report.Topics), c.config.Now())
 		if page.Health.Class == "good" && (len(page.Late)+len(page.Waiting) > 0 || page.Health.Alert != nil || page.Backups.Problem != "") {
-			page.Health.Class = "warn"
+			page.Health.Class = "note"
 		}
 		page.Fullest, page.Events = fullestDisk(page.Brokers), c.eventRows(r, report, shownEvents)
 		page.Controller, page.Topics = report.Cluster.Quorum.Leader, len(report.Topics)
@@ -82,7 +82,7 @@ func noteHealth(h *wire.ClusterHealth) healthNote {
 	case !h.Healthy:
 		n.Class, n.Sentence = "warn", "The cluster works, but it is not healthy."
 	case h.MayLose == 0:
-		n.Class, n.Sentence = "warn", "The cluster is healthy, but the failure of one broker can interrupt it."
+		n.Sentence = "The cluster is healthy, but the failure of one broker can interrupt it."
 	case h.MayLose == 1:
 		n.Sentence = "The cluster is healthy, and survives the failure of any broker."
 	default:
@@ -106,15 +106,20 @@ func sentence(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
-func charts(history []wire.Sample) []chart {
+func trafficCharts(history []wire.Sample) []chart {
 	return []chart{
 		newChart("Records per second", "without replication between brokers", history, rate,
 			series{"in", func(s *wire.Sample) int64 { return s.RecordsIn }}, series{"out", func(s *wire.Sample) int64 { return s.RecordsOut }}),
 		newChart("Bytes per second", "of record batches, as producers have compressed them; without replication between brokers", history, volume,
 			series{"in", func(s *wire.Sample) int64 { return s.BytesIn }}, series{"out", func(s *wire.Sample) int64 { return s.BytesOut }}),
+	}
+}
+
+func charts(history []wire.Sample) []chart {
+	return append(trafficCharts(history),
 		newChart("Produce latency", "from the arrival of a request to its answer, at the slowest broker", history, nanoseconds,
 			series{"median", func(s *wire.Sample) int64 { return int64(s.Typical) }}, series{"p99", func(s *wire.Sample) int64 { return int64(s.Slow) }}),
 		newChart("Connections", "of clients, at all brokers", history, grouped,
 			series{"open", func(s *wire.Sample) int64 { return int64(s.Connections) }}),
-	}
+	)
 }

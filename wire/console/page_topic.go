@@ -16,6 +16,7 @@ import (
 type topicPage struct {
 	topicFrame
 	Report  wire.TopicReport
+	Trend   trend
 	Problem string // why a change has failed, or ""
 
 	Brokers []wire.BrokerID // the brokers with replicas of the partitions on this page
@@ -102,6 +103,7 @@ func (c *Console) renderTopic(w http.ResponseWriter, r *http.Request, status int
 		}
 		page.Groups, page.MoreGroups = c.groupsOf(r, report, name)
 	}
+	page.Trend = c.topicTrend(r, name)
 	page.Pager = newPager(r, int(page.Topic.Partitions))
 	page.Rows, page.Brokers = c.partitionRows(r, page.Topic, int32(page.Pager.from), int32(page.Pager.To))
 	if page.Secret = !c.client(r, rights.DescribeConfigs).SeesTopic(name); !page.Secret {
