@@ -71,6 +71,11 @@ func (n *Node) startConsole(ctx context.Context) error {
 	if cfg.ChaosToken, err = n.cfg.chaosToken(); err != nil {
 		return err
 	}
+	if n.cfg.registry != nil {
+		if cfg.Registry, err = n.openRegistry(n.cfg.registry); err != nil {
+			return err
+		}
+	}
 	cfg.Logins, err = sasl.NewServer(sasl.Config{Mechanisms: []string{sasl.Plain}, Users: n.passwords(), RefusalDelay: sasl.DefaultRefusalDelay})
 	if err != nil {
 		return err

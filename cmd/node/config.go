@@ -125,6 +125,7 @@ type Config struct {
 	inImage     bool            // see markImage
 
 	storeSecrets map[string]wire.Secret // by key; Static has "hidden" instead
+	registry     *registrySettings      // nil without a schema registry
 }
 
 // TLSFiles are PEM files with which brokers authenticate to each other. All are "" without TLS.

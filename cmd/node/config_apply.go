@@ -42,6 +42,9 @@ func newConfig(settings map[string]Setting, r reader) (Config, error) {
 	if err = config.readStores(settings); err != nil {
 		problems = append(problems, err)
 	}
+	if config.registry, err = readRegistry(settings); err != nil {
+		problems = append(problems, err)
+	}
 	if len(problems) > 0 {
 		return Config{}, errors.Join(problems...)
 	}
@@ -64,7 +67,12 @@ func (c *Config) apply(setting Setting, r reader) (err error) {
 		c.Data, err = r.paths(setting.Value)
 	case setting.Key == KeyListen, setting.Key == KeyAdvertise: // see reader.readListeners
 	case isOwn:
-		err = own.set(c, setting.Value, r)
+		if own.set != nil {
+			err = own.set(c, setting.Value, r)
+		}
+		if own.secret {
+			setting.Value = "hidden"
+		}
 	default:
 		if o, ofListener := splitOverride(setting.Key); ofListener && metadata.IsListenerKey(o.key) {
 			if _, setting.Value, err = checkKey(o.key, setting.Value); err == nil {

@@ -11,7 +11,10 @@ import (
 type ownKey struct {
 	doc       string // description in cmd/SETTINGS.md
 	byDefault string // value without a setting, or "" for none
-	set       func(c *Config, value string, r reader) error
+	secret    bool   // Config.Static has "hidden" instead of the value
+
+	// set is nil if newConfig reads the key together with others.
+	set func(c *Config, value string, r reader) error
 }
 
 // ownKeys has the keys by name. All other broker keys are in the tables of package metadata.
@@ -111,6 +114,24 @@ var ownKeys = map[string]ownKey{
 		doc: "The file with the password of first.user. Only the broker that founds the cluster reads it.",
 		set: setPath(func(c *Config) *string { return &c.FirstUser.PasswordFile }),
 	},
+	keyRegistryURL: {
+		doc:    "The address of the schema registry with which the console decodes records, or several addresses separated by commas.",
+		secret: true, // the address may have a login
+	},
+	keyRegistryLogin: {doc: "The login at the schema registry, as user:password.", secret: true},
+	registryPrefix + "basic.auth.credentials.source": {
+		doc: "USER_INFO or URL, as for Confluent's clients. The broker finds the login in both places without this setting.",
+		set: checkCredentialsSource,
+	},
+	registryPrefix + "ssl.truststore.location": {
+		doc: "The file with the authorities that sign the certificate of the schema registry: PEM, PKCS #12 or JKS. Without it, those of the system.",
+	},
+	registryPrefix + "ssl.truststore.password": {doc: "The password of the trust store for the schema registry.", secret: true},
+	registryPrefix + "ssl.truststore.type":     {doc: "Accepted as for Confluent's clients. The broker recognizes the format itself."},
+	registryPrefix + "ssl.keystore.location":   {doc: "The file with the private key and the certificate that the broker shows to the schema registry."},
+	registryPrefix + "ssl.keystore.password":   {doc: "The password of the key store for the schema registry.", secret: true},
+	registryPrefix + "ssl.keystore.type":       {doc: "Accepted as for Confluent's clients. The broker recognizes the format itself."},
+	registryPrefix + "ssl.key.password":        {doc: "The password of the private key for the schema registry, if it has its own.", secret: true},
 }
 
 // setPath returns the function ownKey.set for a field that holds the path of a file.

@@ -43,7 +43,7 @@ var mayImport = map[string][]string{
 	"wire/rights/rightstest": {"wire", "cluster/access"},
 	"wire/sasl":              {"wire"},
 	"wire/throttle":          {"wire"},
-	"wire/console":           {"wire", "wire/amount", "wire/record", "wire/rights", "wire/sasl"},
+	"wire/console":           {"wire", "wire/amount", "wire/jsonl", "wire/record", "wire/rights", "wire/sasl", "wire/schema"},
 	"wire/peer":              {"wire"},
 	"wire/certs":             {"wire"},
 	"wire/schema":            {"wire/record"},
@@ -123,7 +123,7 @@ var mayImport = map[string][]string{
 	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage"},
 	"cmd/logs":       {},
 	"cmd/node": {
-		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
+		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/schema", "wire/throttle",
 		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},

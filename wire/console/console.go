@@ -4,6 +4,7 @@
 //
 //	/              page with the health of the cluster, and its traffic during the last hour
 //	/topics        page with all topics; /topics/NAME has the partitions and the configuration of one, /topics/NAME/records its records
+//	               /topics/NAME/records.jsonl has the records of a query as a file
 //	/groups        page with all consumer groups; /groups/show?group=NAME has the lag, members and rebalances of one
 //	/explain       page that says why a partition has a problem: /explain?topic=NAME&partition=0
 //	/events        page that says what happened lately: lost brokers, elections, rebalances
@@ -62,6 +63,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
+	"github.com/troupe-mq/troupe/wire/schema"
 )
 
 //go:embed assets
@@ -168,6 +170,9 @@ type Config struct {
 	Audit      *rights.Log                                       // may be nil
 	Now        func() time.Time
 
+	// Registry has the schemas with which the pages decode records. It may be nil.
+	Registry *schema.Registry
+
 	// ChaosToken is a secret. Each request to end an actor must contain it. /chaos/kill is off without a token, or if Kill
 	// is nil.
 	ChaosToken string
@@ -210,6 +215,9 @@ type Console struct {
 	log      *slog.Logger
 	refusals wire.LogLimit // limits the log messages about refused logins
 
+	searching   chan struct{} // one element for each running search by a field
+	downloading chan struct{} // one element for each running download
+
 	monitoringPaths []string // paths of the probes and the metrics
 }
 
@@ -218,7 +226,7 @@ func New(source Source, metrics map[string]http.Handler, log *slog.Logger, confi
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
-	c := &Console{config: config, source: source, log: log}
+	c := &Console{config: config, source: source, log: log, searching: make(chan struct{}, 1), downloading: make(chan struct{}, maxDownloads)}
 	c.monitoringPaths = slices.AppendSeq([]string{healthPath, readyPath, inSyncPath}, maps.Keys(metrics))
 	c.server = newServer(c.routes(metrics), log, config)
 	return c, nil
@@ -289,6 +297,7 @@ func (c *Console) table(metrics map[string]http.Handler, files http.Handler) []r
 		{"POST /topics/{name}/partitions", rights.SeeConsole, c.changeTopic(c.addPartitions)},
 		{"POST /topics/{name}/delete", rights.SeeConsole, c.changeTopic(c.deleteTopic)},
 		{"GET /topics/{name}/records", rights.SeeConsole, http.HandlerFunc(c.records)},
+		{"GET /topics/{name}/records.jsonl", rights.SeeConsole, http.HandlerFunc(c.downloadRecords)},
 		{"POST /topics/{name}/records", rights.SeeConsole, http.HandlerFunc(c.send)},
 		{"GET /topics/{name}/records/{partition}/{offset}", rights.SeeConsole, http.HandlerFunc(c.record)},
 		{"POST /topics/{name}/records/{partition}/{offset}", rights.SeeConsole, http.HandlerFunc(c.sendAgain)},
@@ -339,7 +348,11 @@ func (c *Console) table(metrics map[string]http.Handler, files http.Handler) []r
 	for path, handler := range metrics {
 		routes = append(routes, route{"GET " + path, monitoring, handler})
 	}
-	// These handlers check the token instead of a permission.
+	return append(routes, c.chaosRoutes()...)
+}
+
+// chaosRoutes returns the routes whose handlers check the token instead of a permission.
+func (c *Console) chaosRoutes() (routes []route) {
 	if c.config.Kill != nil && c.config.ChaosToken != "" {
 		routes = append(routes, route{"POST /chaos/kill", rights.Free, c.withToken(c.serveKill)})
 	}

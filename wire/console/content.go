@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -11,11 +12,15 @@ import (
 
 // content is a key, a value or the value of a header, as the pages show it.
 type content struct {
-	Kind  string // "null", "JSON", "text" or "binary"
+	Kind  string // "null", "JSON", "text", "binary", or the type of the schema that has decoded it
 	Short string // one line
 	Full  string // JSON with indentation, text, or a hex dump
 	Bytes int    // size of the whole key or value
 	Cut   bool   // whether Full is only the beginning
+
+	Schema  string // id of the schema that the record names, or ""
+	Problem string // why it is not decoded, or ""
+	Fields  string // JSON with the field numbers, if it is not decoded and has the form of Protobuf
 }
 
 const (
@@ -64,6 +69,22 @@ func newContent(b []byte, size int) content {
 // isText reports whether people can read the bytes as text.
 func isText(b []byte) bool {
 	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\r' && r != '\t' })
+}
+
+// escapeControls escapes the control characters that compact JSON may have in its strings, so that the JSON counts as text.
+func escapeControls(text []byte) []byte {
+	if isText(text) {
+		return text
+	}
+	var escaped []byte
+	for _, r := range string(text) {
+		if unicode.IsControl(r) {
+			escaped = fmt.Appendf(escaped, `\u%04x`, r)
+		} else {
+			escaped = utf8.AppendRune(escaped, r)
+		}
+	}
+	return escaped
 }
 
 // oneLine returns the beginning of a text, with single spaces instead of line breaks.

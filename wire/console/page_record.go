@@ -39,6 +39,8 @@ func (c *Console) renderRecord(w http.ResponseWriter, r *http.Request, status in
 	page.recordRow, page.Found = row, err == nil
 	if err != nil {
 		page.Problem, status = problem(err), statusOf(err)
+	} else if topics := c.source.Topics(); topics != nil {
+		c.show(r.Context(), topics, frame.Topic.ID, &page.recordRow, maxShownBytes)
 	}
 	if row.Offset > 0 {
 		page.Prev = recordURL(frame.Topic.Name, row.Partition, row.Offset-1)
@@ -194,14 +196,7 @@ func (c *Console) sendAgain(w http.ResponseWriter, r *http.Request) {
 	}
 	offset := wire.NoOffset
 	if err == nil {
-		rec := record.Record{Key: orNull(row.Key, row.KeyBytes), Value: orNull(row.Value, row.ValueBytes)}
-		for _, h := range row.Headers {
-			size := int32(len(h.Value))
-			if h.Null {
-				size = -1
-			}
-			rec.Headers = append(rec.Headers, record.RecordHeader{Key: h.Key, Value: orNull(h.Value, size)})
-		}
+		rec := recordOf(&row.BrowsedRecord)
 		_, offset, err = c.produce(r, row.Partition, &rec)
 	}
 	if err != nil {
@@ -209,15 +204,6 @@ func (c *Console) sendAgain(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.Redirect(w, r, recordURL(name, row.Partition, offset)+"?sent=1", http.StatusSeeOther)
-}
-
-// orNull returns nil for a null key or value, an empty slice for an empty one, and otherwise b. In both of the first two cases, b
-// can be nil. So orNull uses the size: 0 means empty.
-func orNull(b []byte, size int32) []byte {
-	if size == 0 {
-		return []byte{}
-	}
-	return b
 }
 
 func recordURL(name string, partition int32, offset wire.Offset) string {

@@ -22,6 +22,11 @@ type recordsPage struct {
 	All      int64  // number of offsets that all pages together cover
 	Sending  sending
 
+	Keys, Headers bool       // whether a record on the page has a key, and whether one has headers
+	Decodes       bool       // whether the broker has a schema registry
+	Example       *recordRow // a record whose field could not be compared, or nil
+	Cause         string     // why Example could not be compared
+
 	instead string // address of the page that the browser must load instead of this one, or ""
 }
 
@@ -43,7 +48,7 @@ func (c *Console) renderRecords(w http.ResponseWriter, r *http.Request, status i
 		return
 	}
 	frame.OnRecords = true
-	page := recordsPage{topicFrame: frame, Query: newRecordsQuery(r.URL.Query()), Sending: form}
+	page := recordsPage{topicFrame: frame, Query: newRecordsQuery(r.URL.Query()), Sending: form, Decodes: c.config.Registry != nil}
 	page.Still = !page.Query.Follow
 	if err := c.readRecords(r, &page); err != nil {
 		page.Problem = problem(err)
@@ -81,26 +86,52 @@ func (c *Console) readRecords(r *http.Request, page *recordsPage) error {
 		page.instead = r.URL.Path + q.URL()
 		return nil
 	}
-	found, err := foundRecords(r, topics, &page.Topic, q)
+	found, err := foundRecords(r, topics, &page.Topic, q.found)
 	if err != nil {
 		return err
 	}
-	room := max(pageRecords-len(found), 1)
-	browsed := topics.Browse(r.Context(), &wire.Browse{
-		Topic: page.Topic.ID, Ranges: ranges, Backwards: q.Newest(), Limit: room, Cut: shownBytes,
-		Keys: q.keys(), Text: []byte(q.Text), Header: []byte(q.Header),
-	})
-	for i := range browsed {
-		browsed[i].Err = c.unread(&page.Topic, ranges[i].Partition, browsed[i].Err)
+	if err := c.browse(r, topics, page, ranges, max(pageRecords-len(found), 1)); err != nil {
+		return err
 	}
-	page.merged = merge(ranges, browsed, q.Newest(), room)
 	page.Records = interleave(found, page.Records, q.Newest())
+	for i := range page.Records {
+		row := &page.Records[i]
+		c.show(r.Context(), topics, page.Topic.ID, row, shownBytes)
+		page.Keys, page.Headers = page.Keys || row.KeyBytes > 0, page.Headers || len(row.Headers)+row.MoreHeaders > 0
+	}
 	page.Searched = q.seen + page.Seen
 	page.All = page.Searched + page.Left
 	if len(page.Next) > 0 && !q.Follow {
 		page.linkNext(r, topics)
 	}
 	return nil
+}
+
+// browse sets page.merged to the next records that the query selects, but to no more than limit.
+func (c *Console) browse(r *http.Request, topics Topics, page *recordsPage, ranges []wire.BrowseRange, limit int) error {
+	q := page.Query
+	fill := func(browsed []wire.BrowsedPartition) {
+		for i := range browsed {
+			browsed[i].Err = c.unread(&page.Topic, ranges[i].Partition, browsed[i].Err)
+		}
+		page.merged = merge(ranges, browsed, q.Newest(), limit)
+	}
+	if q.Field == "" {
+		ask := q.browse(page.Topic.ID, ranges, limit)
+		fill(topics.Browse(r.Context(), &ask))
+		return nil
+	}
+	s, err := c.newScan(topics, page.Topic.ID, q)
+	if err != nil {
+		return err
+	}
+	search := fieldSearch{scan: s, limit: limit}
+	browsed, err := search.run(r.Context(), ranges)
+	if err != nil {
+		return err
+	}
+	fill(browsed)
+	return search.noteSkipped(r, page)
 }
 
 // ends returns ranges that begin at the high watermarks of the partitions. If the leader of a partition does not answer,
@@ -117,11 +148,11 @@ func ends(r *http.Request, topics Topics, topic wire.TopicID, ranges []wire.Brow
 
 // foundRecords reads the records that the previous pages of a search have found. If the leader of a partition does not answer, the rows
 // of its records have the error instead.
-func foundRecords(r *http.Request, topics Topics, topic *wire.Topic, q recordsQuery) ([]recordRow, error) {
-	if q.found == "" {
+func foundRecords(r *http.Request, topics Topics, topic *wire.Topic, found string) ([]recordRow, error) {
+	if found == "" {
 		return nil, nil
 	}
-	places, err := parseCursor(q.found, false, topic)
+	places, err := parseCursor(found, false, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +169,7 @@ func foundRecords(r *http.Request, topics Topics, topic *wire.Topic, q recordsQu
 			}}
 		}
 		for _, rec := range p.Records { // empty if retention or compaction has removed the record
-			rows = append(rows, recordRow{places[i].Partition, rec})
+			rows = append(rows, recordRow{Partition: places[i].Partition, BrowsedRecord: rec})
 		}
 	}
 	return rows, nil
@@ -247,12 +278,6 @@ func (r recordRow) When() string {
 	return time.UnixMilli(r.Timestamp).UTC().Format("2006-01-02 15:04:05.000")
 }
 
-// KeyContent returns the key for the page.
-func (r recordRow) KeyContent() content { return newContent(r.Key, int(r.KeyBytes)) }
-
-// ValueContent returns the value for the page.
-func (r recordRow) ValueContent() content { return newContent(r.Value, int(r.ValueBytes)) }
-
 // HeaderLine returns the headers of the record in one line. If the line is too long, HeaderLine returns only its beginning.
 func (r recordRow) HeaderLine() string {
 	var texts []string
@@ -274,7 +299,7 @@ func (r recordRow) HeaderContent(h wire.BrowsedHeader) content {
 }
 
 // Marker reports whether the row is the end of a transaction, and not a record.
-func (r recordRow) Marker() bool { return r.State == wire.RecordCommit || r.State == wire.RecordAbort }
+func (r recordRow) Marker() bool { return isMarker(&r.BrowsedRecord) }
 
 // Note returns what is special about the record, or "".
 func (r recordRow) Note() string {

@@ -19,6 +19,8 @@ type merged struct {
 type recordRow struct {
 	Partition int32
 	wire.BrowsedRecord
+
+	KeyContent, ValueContent content // see Console.show
 }
 
 // gap is a partition that could not be read.
@@ -49,7 +51,7 @@ func merge(ranges []wire.BrowseRange, browsed []wire.BrowsedPartition, backwards
 		if next < 0 {
 			break
 		}
-		m.Records = append(m.Records, recordRow{ranges[next].Partition, rest[next][0]})
+		m.Records = append(m.Records, recordRow{Partition: ranges[next].Partition, BrowsedRecord: rest[next][0]})
 		rest[next] = rest[next][1:]
 	}
 	for i := range browsed {

@@ -20,6 +20,7 @@ type recordsQuery struct {
 	Key       string // only records with this key
 	Text      string // only records with this text in their value
 	Header    string // only records with this text in a header
+	Field     string // only records whose value meets this condition: see jsonl.ParseFilter
 	Follow    bool   // whether the page shows new records as they arrive
 
 	// These fields connect the pages of a list or a search. If the previous pages of a search have found too few records to fill a page,
@@ -29,6 +30,8 @@ type recordsQuery struct {
 	found   string // partitions and offsets of the records to show again, in the format of formatCursor
 	had     int    // number of records found when the user clicked "Go on"; the search then runs by itself until it finds more
 	Further bool   // whether a previous page was full of found records, so that an empty page says "No further record found"
+	Skipped int64  // number of records whose field could not be compared
+	example string // one of these records, in the format of formatCursor
 }
 
 const (
@@ -42,7 +45,9 @@ func newRecordsQuery(values url.Values) recordsQuery {
 		Partition: strings.TrimSpace(values.Get("partition")), Start: values.Get("start"), At: strings.TrimSpace(values.Get("at")),
 		Key: values.Get("key"), Text: values.Get("text"), Header: strings.TrimSpace(values.Get("header")),
 		cursor: values.Get("cursor"), found: values.Get("found"), Further: values.Has("further"),
+		Field: strings.TrimSpace(values.Get("field")), example: values.Get("example"),
 	}
+	q.Skipped, _ = strconv.ParseInt(values.Get("skipped"), 10, 64)
 	q.seen, _ = strconv.ParseInt(values.Get("seen"), 10, 64)
 	q.had, _ = strconv.Atoi(values.Get("had"))
 	if q.Start != "offset" && q.Start != "time" {
@@ -68,23 +73,27 @@ func (q *recordsQuery) startAt(before string) {
 	}
 }
 
-// Searches reports whether the page shows only records with a certain key, text or header.
-func (q recordsQuery) Searches() bool { return q.Key+q.Text+q.Header != "" }
+// Searches reports whether the page shows only records with a certain key, text, header or field.
+func (q recordsQuery) Searches() bool { return q.Key+q.Text+q.Header+q.Field != "" }
 
 // Newest reports whether the newest records come first.
 func (q recordsQuery) Newest() bool { return q.Start == "newest" }
 
 // URL returns the address of the page for the query.
-func (q recordsQuery) URL() string {
+func (q recordsQuery) URL() string { return "?" + q.Values().Encode() }
+
+// Values returns the parameters of the query.
+func (q recordsQuery) Values() url.Values {
 	values := url.Values{}
 	for key, value := range map[string]string{
 		"partition": q.Partition, "start": q.Start, "at": q.At, "key": q.Key, "text": q.Text, "header": q.Header, "cursor": q.cursor, "found": q.found,
+		"field": q.Field, "example": q.example,
 	} {
 		if value != "" {
 			values.Set(key, value)
 		}
 	}
-	for key, n := range map[string]int64{"seen": q.seen, "had": int64(q.had)} {
+	for key, n := range map[string]int64{"seen": q.seen, "had": int64(q.had), "skipped": q.Skipped} {
 		if n != 0 {
 			values.Set(key, strconv.FormatInt(n, 10))
 		}
@@ -94,13 +103,28 @@ func (q recordsQuery) URL() string {
 			values.Set(key, "1")
 		}
 	}
-	return "?" + values.Encode()
+	return values
 }
 
-// End returns the query for the newest records with the same partition, key, text and header. If follow is true, the page shows new
+// End returns the query for the newest records with the same partition and filters. If follow is true, the page shows new
 // records as they arrive.
 func (q recordsQuery) End(follow bool) recordsQuery {
-	return recordsQuery{Partition: q.Partition, Start: "newest", Key: q.Key, Text: q.Text, Header: q.Header, Follow: follow}
+	return recordsQuery{Partition: q.Partition, Start: "newest", Key: q.Key, Text: q.Text, Header: q.Header, Field: q.Field, Follow: follow}
+}
+
+// Whole returns the query without the progress of its pages.
+func (q recordsQuery) Whole() recordsQuery {
+	whole := q.End(false)
+	whole.Start, whole.At = q.Start, q.At
+	return whole
+}
+
+// browse returns the request to the leaders, which apply all filters except the field.
+func (q recordsQuery) browse(topic wire.TopicID, ranges []wire.BrowseRange, limit int) wire.Browse {
+	return wire.Browse{
+		Topic: topic, Ranges: ranges, Backwards: q.Newest(), Limit: limit, Cut: shownBytes,
+		Keys: q.keys(), Text: []byte(q.Text), Header: []byte(q.Header),
+	}
 }
 
 // partitions returns the partitions to read.

@@ -249,7 +249,7 @@ func TestFormSendsRecords(t *testing.T) {
 func TestRecordsNeedPermission(t *testing.T) {
 	s, b := newSecured(t, false, nil), newBrowser(t)
 	b.logIn(s, "viewer", "viewer", "/")
-	for _, path := range []string{"", "/0/1000", "/0/1000/value"} {
+	for _, path := range []string{"", "?field=n=1", ".jsonl", "/0/1000", "/0/1000/value"} {
 		if status, _, body := b.do(http.MethodGet, s.url+"/topics/orders/records"+path, nil); status != http.StatusForbidden || !strings.Contains(body, "no permission for Read on topic orders") {
 			t.Errorf("records%s for a viewer = %d, want 403 with the missing permission in\n%s", path, status, body)
 		}

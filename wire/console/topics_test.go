@@ -17,7 +17,8 @@ import (
 // fakeTopics implements Topics. It remembers the changes that the console requests.
 type fakeTopics struct {
 	partitions map[wire.TopicPartition]*wire.BrowsedPartition
-	slow       bool // a request covers only 40 offsets of each partition
+	slow       bool               // a request covers only 40 offsets of each partition
+	browsing   func(*wire.Browse) // called before each request; may be nil
 	changes    []any
 	err        error // result of all changes
 }
@@ -31,6 +32,9 @@ type sentCopy struct {
 }
 
 func (f *fakeTopics) Browse(_ context.Context, q *wire.Browse) []wire.BrowsedPartition {
+	if f.browsing != nil {
+		f.browsing(q)
+	}
 	browsed := make([]wire.BrowsedPartition, len(q.Ranges))
 	for i, r := range q.Ranges {
 		p := f.partitions[wire.TopicPartition{Topic: q.Topic, Partition: r.Partition}]
@@ -57,6 +61,10 @@ func (f *fakeTopics) Browse(_ context.Context, q *wire.Browse) []wire.BrowsedPar
 		} else if extra > 0 && q.Limit > 0 {
 			got.Records = got.Records[:q.Limit]
 			got.Before = got.Records[q.Limit-1].Offset + 1
+		}
+		for j := range got.Records {
+			r := &got.Records[j]
+			r.Value = r.Value[:min(len(r.Value), q.Cut)]
 		}
 		browsed[i] = got
 	}

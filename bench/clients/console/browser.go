@@ -54,6 +54,7 @@ type request struct {
 
 type answer struct {
 	Error    string   `json:"error"`
+	Text     string   `json:"text"`
 	Links    []string `json:"links"`
 	Problems []string `json:"problems"`
 }
@@ -110,6 +111,9 @@ func (b *Browser) Submit(button string, fields ...string) {
 	}
 	b.do(r)
 }
+
+// Download clicks a link or a button, and returns the file that the browser saves.
+func (b *Browser) Download(name string) string { return b.do(request{Op: "download", Name: name}).Text }
 
 // Press moves the focus to the field with a certain label, and presses a key there.
 func (b *Browser) Press(label, key string) { b.do(request{Op: "press", Name: label, Text: key}) }

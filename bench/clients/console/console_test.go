@@ -36,6 +36,7 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 		{"follow the end of a topic", visit.follow},
 		{"change topic", visit.changeTopic},
 		{"find cause of lag, and reset group", visit.resetGroup},
+		{"filter by a field, and download", visit.filterAndDownload},
 		{"explain failure of broker", visit.explainFailure},
 		{"open every page", visit.openEveryPage},
 		{"delete topic", visit.deleteTopic},
@@ -133,6 +134,7 @@ func (v visit) createTopic() {
 	v.Click("New topic")
 	v.Submit("Create the topic", "Name", "orders", "Partitions", "3", "Replicas", "3")
 	v.See("Topic id")
+	v.See("Records per second")
 }
 
 func (v visit) findRecord() {
@@ -191,6 +193,18 @@ func (v visit) resetGroup() {
 	v.audit("light")
 	v.Click("Continue at these offsets")
 	v.See("Lag 0")
+	v.See("Lag in records")
+}
+
+func (v visit) filterAndDownload() {
+	v.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"customer":{"id":7}}`)})
+	v.openPath("/topics/orders/records")
+	v.Submit("Show", "JSON field", "customer.id=7")
+	v.See("The field of 4 records could not be compared")
+	v.See(`{"customer":{"id":7}}`)
+	if file := v.Download("Download as JSON lines"); strings.Count(file, "\n") != 1 || !strings.Contains(file, "customer") {
+		v.t.Errorf("download = %q, want one line with the found record", file)
+	}
 }
 
 // explainFailure kills the third broker, and follows the links to the explanation of the failure.

@@ -33,6 +33,11 @@ const operations = {
     await button.click();
   },
 
+  async download({ name }) {
+    const [file] = await Promise.all([page.waitForEvent("download"), named(name).click()]);
+    return { text: await fs.readFile(await file.path(), "utf8") };
+  },
+
   press: ({ name, text }) => page.getByLabel(name, { exact: true }).filter({ visible: true }).first().press(text),
 
   // see waits until the page shows a text.

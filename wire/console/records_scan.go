@@ -1,0 +1,125 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/jsonl"
+	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/schema"
+)
+
+// scan reads many records of a topic in pieces, for a search by a field or for a download. The leaders filter by key, text
+// and header. This broker compares the field, so the leaders need no schemas.
+type scan struct {
+	console *Console
+	topics  Topics
+	ask     wire.Browse // request for the next piece, without its range
+	filter  jsonl.Filter
+	decoded []byte // memory for the JSON of a value
+}
+
+const (
+	pieceBytes      = 8 << 20 // limit for the values of a piece; its keys and its headers have the same limit
+	maxPieceRecords = 1000
+)
+
+func (c *Console) newScan(topics Topics, topic wire.TopicID, q recordsQuery) (*scan, error) {
+	s := &scan{console: c, topics: topics, ask: q.browse(topic, nil, pageRecords)}
+	if q.Field != "" {
+		var err error
+		if s.filter, err = jsonl.ParseFilter(q.Field); err != nil {
+			return nil, wire.Errorf(wire.InvalidRequest, "%.50q is not a filter: %v", q.Field, err)
+		}
+	}
+	return s, nil
+}
+
+// piece reads the next records of a range. After large records, it asks for fewer, so that the leader seldom shortens one.
+func (s *scan) piece(ctx context.Context, r wire.BrowseRange) wire.BrowsedPartition {
+	s.ask.Ranges, s.ask.Cut = []wire.BrowseRange{r}, pieceBytes/s.ask.Limit
+	p := s.topics.Browse(ctx, &s.ask)[0]
+	largest := 1
+	for i := range p.Records {
+		largest = max(largest, int(p.Records[i].KeyBytes), int(p.Records[i].ValueBytes))
+	}
+	s.ask.Limit = min(max(pieceBytes/2/largest, 1), maxPieceRecords)
+	return p
+}
+
+var errNotJSON = errors.New("the value is not JSON, and names no schema")
+
+// matches reports whether the value of a record meets the filter. It returns an error if it cannot compare the value.
+func (s *scan) matches(ctx context.Context, rec *record.Record) (bool, error) {
+	if rec.Value == nil {
+		return false, nil
+	}
+	switch d := s.console.decode(ctx, s.decoded[:0], schema.Value, rec.Value, rec.Headers); {
+	case d.JSON != nil:
+		s.decoded = d.JSON
+		return s.filter.Match(d.JSON), nil
+	case d.Err != nil:
+		return false, d.Err
+	case !json.Valid(rec.Value):
+		return false, errNotJSON
+	}
+	return s.filter.Match(rec.Value), nil
+}
+
+var errRemoved = wire.Errorf(wire.OffsetOutOfRange, "retention or compaction has just removed the record")
+
+// wholeRecord returns a record with all its bytes. If the leader has shortened the record, wholeRecord reads it again.
+func wholeRecord(ctx context.Context, topics Topics, topic wire.TopicID, partition int32, r *wire.BrowsedRecord) (record.Record, error) {
+	if isShortened(r) && max(r.KeyBytes, r.ValueBytes) <= wholeBytes {
+		p := topics.Browse(ctx, &wire.Browse{
+			Topic: topic, Ranges: []wire.BrowseRange{{Partition: partition, From: r.Offset, Before: r.Offset + 1}}, Limit: 1, Cut: wholeBytes,
+		})[0]
+		switch {
+		case p.Err != nil:
+			return record.Record{}, p.Err
+		case len(p.Records) > 0:
+			r = &p.Records[0]
+		case p.Before > r.Offset:
+			return record.Record{}, errRemoved
+		default:
+			return record.Record{}, errNoProgress
+		}
+	}
+	switch {
+	case r.State == wire.RecordUnreadable:
+		return record.Record{}, wire.Errorf(wire.InvalidRecord, "the batch cannot be read: %s", r.Value)
+	case isShortened(r):
+		return record.Record{}, errTooLarge
+	}
+	return recordOf(r), nil
+}
+
+func isShortened(r *wire.BrowsedRecord) bool {
+	return len(r.Key) < int(r.KeyBytes) || len(r.Value) < int(r.ValueBytes) || r.MoreHeaders > 0
+}
+
+func isMarker(r *wire.BrowsedRecord) bool {
+	return r.State == wire.RecordCommit || r.State == wire.RecordAbort
+}
+
+// recordOf returns a record as a consumer gets it.
+func recordOf(r *wire.BrowsedRecord) record.Record {
+	rec := record.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: orNull(r.Key, r.KeyBytes < 0), Value: orNull(r.Value, r.ValueBytes < 0)}
+	for _, h := range r.Headers {
+		rec.Headers = append(rec.Headers, record.RecordHeader{Key: h.Key, Value: orNull(h.Value, h.Null)})
+	}
+	return rec
+}
+
+// orNull returns nil only for null. In the answer of a leader, an empty key or value can be nil, too.
+func orNull(b []byte, null bool) []byte {
+	switch {
+	case null:
+		return nil
+	case b == nil:
+		return []byte{}
+	}
+	return b
+}
