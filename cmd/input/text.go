@@ -11,6 +11,7 @@
 package input
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -20,6 +21,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
 )
 
 // ReadFile returns the text of a file that a person has written. A file of more than maxBytes is an error, since it
@@ -56,6 +59,35 @@ func ReadText(in io.Reader, maxBytes int64) (string, error) {
 		return "", fmt.Errorf("more than %d bytes", maxBytes)
 	}
 	return Text(content)
+}
+
+// Stream returns a reader that converts UTF-16 to UTF-8, and drops the byte order mark at the start. Other bytes stay
+// as they are. Unlike ReadText, it works for text of any length.
+func Stream(in io.Reader) io.Reader { return &stream{raw: bufio.NewReader(in)} }
+
+type stream struct {
+	raw     *bufio.Reader
+	decoded io.Reader // nil before the first read
+}
+
+func (s *stream) Read(p []byte) (int, error) {
+	if s.decoded != nil {
+		return s.decoded.Read(p)
+	}
+	if _, err := s.raw.Peek(1); err != nil {
+		return 0, err
+	}
+	start, _ := s.raw.Peek(min(s.raw.Buffered(), 4)) // does not wait for more than a person has typed
+	s.decoded = s.raw
+	switch order := unmarkedUTF16(start); {
+	case BeginsWithUTF16Mark(start), order == binary.LittleEndian:
+		s.decoded = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Reader(s.raw)
+	case order == binary.BigEndian:
+		s.decoded = unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewDecoder().Reader(s.raw)
+	case bytes.HasPrefix(start, markUTF8):
+		_, _ = s.raw.Discard(len(markUTF8)) // the bytes are in the buffer
+	}
+	return s.decoded.Read(p)
 }
 
 // Byte order marks at the start of a text.

@@ -17,6 +17,9 @@ type commandConfig struct {
 	err      error
 }
 
+// commandConfigKey is the context key of the *commandConfig of a command.
+type commandConfigKey struct{}
+
 // read returns the settings, which are empty without a file. It reads the file only once, since the file may be a pipe.
 func (c *commandConfig) read() (map[string]string, error) {
 	path := c.flags.Lookup(flagCommandConfig).Value.String()

@@ -34,6 +34,9 @@ type consumeFlags struct {
 	group           string
 	instance        string
 	readUncommitted bool
+	until           string
+	where           []string
+	schemas         schemaFlags
 }
 
 const consumeHelp = `Consume reads a topic and writes the value of each record and a line feed to stdout, until it is interrupted.
@@ -51,7 +54,18 @@ Consume writes the records of a transaction after the commit, and leaves out rec
 --read-uncommitted it writes all records.
 
 With --json, each record is an object with topic, partition, offset, timestamp_ms, key, value and headers.
-Bytes that are not UTF-8 become {"base64": "..."}. A missing key or value is null.
+Bytes that are not UTF-8 become {"base64": "..."}. A missing key or value is null. "troupe produce --json"
+imports these lines.
+
+With --schema-registry, --value-schema or --key-schema, consume turns Avro, Protobuf and JSON Schema into JSON. It
+writes a record that it cannot decode as bytes, names the cause on stderr, and continues.
+` + registryHelp + `
+
+--where compares a field of the value with = != < <= > or >=, as in customer.id=7 or 'items.0.price<0'. A record must
+meet all conditions, and --max-messages counts only such records. Values that are not JSON are named on stderr.
+
+--until ends each partition before an offset, or before its first record at or after a time. It implies
+--exit-at-end, and also --from-beginning unless another start is given.
 
 ` + offsetHelp + `
 
@@ -67,7 +81,9 @@ func newConsume(std streams) *cobra.Command {
   troupe consume access-log --offset -10 --exit-at-end
   troupe consume orders --timestamp -1h --format '%p %o %k: %s\n'
   troupe consume orders --partition 0 --from-beginning --max-messages 1 --json | jq .
-  troupe consume orders --group billing --from-beginning`,
+  troupe consume orders --group billing --from-beginning
+  troupe consume orders --until end --schema-registry http://localhost:8081 --where 'price<0' --json
+  troupe consume orders --until 2026-01-31 --json > orders.jsonl`,
 		GroupID: groupUse,
 		Args:    exactly("TOPIC"),
 
@@ -75,7 +91,11 @@ func newConsume(std streams) *cobra.Command {
 	}
 	flags.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		write, err := flags.writer()
+		until, err := flags.parseUntil(cmd, std.now())
+		if err != nil {
+			return err
+		}
+		output, err := flags.renderer(cmd, std.err)
 		if err != nil {
 			return err
 		}
@@ -93,7 +113,7 @@ func newConsume(std streams) *cobra.Command {
 		}
 		defer func() { _ = c.Close() }() // the command has ended, so an error does not matter
 		run := &consumption{
-			client: c, topic: args[0], from: from, write: write, readUncommitted: flags.readUncommitted,
+			client: c, topic: args[0], from: from, until: until, output: output, readUncommitted: flags.readUncommitted,
 			limit: flags.maxMessages, exitAtEnd: flags.exitAtEnd, hintAtStart: flags.start == (startFlags{}) && flags.group == "" && !flags.exitAtEnd,
 			problems: problems, failed: make(map[int32]error),
 			out: bufio.NewWriterSize(std.out, outputBytes),
@@ -129,6 +149,9 @@ func (f *consumeFlags) add(cmd *cobra.Command) {
 	set.StringVarP(&f.group, "group", "g", "", "join a consumer `group`, and continue at its committed offsets")
 	set.StringVar(&f.instance, "instance", "", "`name` of a static member, whose partitions the group keeps during a restart")
 	set.BoolVar(&f.readUncommitted, "read-uncommitted", false, "also write records of open and aborted transactions")
+	set.StringVar(&f.until, "until", "", "end before this `offset` or time")
+	set.StringArrayVar(&f.where, "where", nil, "write only records whose value meets this `condition`; may be repeated")
+	f.schemas.add(set)
 	completeFlagWith(cmd, "group", ofFlag(completeGroups(&f.bootstrap, anyNumber)))
 }
 
@@ -146,6 +169,7 @@ func (c *consumption) runAndReport(ctx context.Context, std streams, run func(co
 	err := run(ctx)
 	endWatch()
 	line.end()
+	c.output.summarize()
 	if len(c.failed) > 0 && err == nil {
 		return c.failures()
 	}
@@ -158,21 +182,20 @@ func (c *consumption) runAndReport(ctx context.Context, std streams, run func(co
 	return explain(err, hintFor(err, c.topic))
 }
 
-// writer returns the function that formats a record.
-func (f *consumeFlags) writer() (recordWriter, error) {
-	switch {
-	case f.json && f.format != "":
-		return nil, usagef("--json and --format exclude each other; give one of them")
-	case f.json:
-		return newJSONWriter(), nil
-	case f.format != "":
-		write, err := parseFormat(f.format)
-		if err != nil {
-			return nil, usagef("--format: %w", err)
-		}
-		return write, nil
+// parseUntil returns the boundary of --until, or nil without that flag. It sets the flags that --until implies.
+func (f *consumeFlags) parseUntil(cmd *cobra.Command, now time.Time) (*boundary, error) {
+	if !cmd.Flags().Changed("until") {
+		return nil, nil
 	}
-	return writeValue, nil
+	f.exitAtEnd = true
+	if f.start == (startFlags{}) {
+		f.start.fromBeginning = true
+	}
+	until, err := parseBoundary("until", f.until, now)
+	if err == nil && until.timestamp > now.UnixMilli() {
+		note(cmd.Context(), "--until %s is in the future; consume reads the records that exist now, and does not wait", f.until)
+	}
+	return until, err
 }
 
 // consumption is one run of troupe consume.
@@ -180,7 +203,8 @@ type consumption struct {
 	client          *client.Client
 	topic           string
 	from            start
-	write           recordWriter
+	until           *boundary // nil without --until
+	output          *renderer
 	limit           int64 // maximum number of records; 0 for no limit
 	exitAtEnd       bool
 	readUncommitted bool // also writes records of open and aborted transactions
@@ -189,6 +213,7 @@ type consumption struct {
 	problems        *problems
 
 	written atomic.Int64
+	skipped atomic.Int64          // number of records that --where has left out
 	pending map[int32]wire.Offset // end offsets of the partitions that the run has not read to their end
 	line    []byte
 
@@ -258,6 +283,9 @@ func (c *consumption) run(ctx context.Context, partition int32) error {
 }
 
 func (c *consumption) progress() string {
+	if skipped := c.skipped.Load(); skipped > 0 {
+		return fmt.Sprintf("%s of %s records match", grouped(c.written.Load()), grouped(c.written.Load()+skipped))
+	}
 	return grouped(c.written.Load()) + " records"
 }
 
@@ -283,11 +311,13 @@ func (c *consumption) poll(ctx context.Context, consumer *client.Consumer) error
 			}
 			c.failLasting()
 		case c.exitAtEnd && errors.As(err, &unreadable):
-			c.fail(unreadable.Partition, err)
+			if _, pending := c.pending[unreadable.Partition]; pending {
+				c.fail(unreadable.Partition, err)
+			}
 		case err != nil:
 			return err
 		}
-		if done, err := c.writeAll(records); done || err != nil {
+		if done, err := c.writeAll(ctx, consumer, records); done || err != nil {
 			return err
 		}
 		// Flush after each Poll, so that a reader of stdout gets all records that have arrived.
@@ -298,26 +328,40 @@ func (c *consumption) poll(ctx context.Context, consumer *client.Consumer) error
 }
 
 // writeAll writes records. It returns true if the run is complete.
-func (c *consumption) writeAll(records []client.Record) (done bool, err error) {
+func (c *consumption) writeAll(ctx context.Context, consumer *client.Consumer, records []client.Record) (done bool, err error) {
 	for i := range records {
 		r := &records[i]
 		if c.exitAtEnd {
 			end, pending := c.pending[r.Partition]
 			if !pending || r.Offset >= end {
 				c.reached(r.Partition, r.Offset)
-				continue // produced after the start of the run
+				_ = consumer.Pause(c.topic, r.Partition) // a pause only saves fetches
+				continue
 			}
 		}
-		c.line = c.write(c.line[:0], r)
-		if _, err := c.out.Write(c.line); err != nil {
-			return false, err
+		if full, err := c.write(ctx, r); full || err != nil {
+			return full, err
 		}
 		c.reached(r.Partition, r.Offset+1)
-		if c.written.Add(1) == c.limit { // never true for the limit 0
-			return true, nil
-		}
 	}
 	return c.exitAtEnd && len(c.pending) == 0, nil
+}
+
+// write writes a record, unless --where leaves it out. It returns true at the limit of --max-messages.
+func (c *consumption) write(ctx context.Context, r *client.Record) (full bool, err error) {
+	var matches bool
+	c.line, matches = c.output.render(ctx, c.line[:0], r)
+	if err := ctx.Err(); err != nil {
+		return false, err // an interrupted request for the schema does not make the record undecodable
+	}
+	if !matches {
+		c.skipped.Add(1)
+		return false, nil
+	}
+	if _, err := c.out.Write(c.line); err != nil {
+		return false, err
+	}
+	return c.written.Add(1) == c.limit, nil // never true for the limit 0
 }
 
 // reached removes a partition from consumption.pending if the run has read it to its end. The parameter "next" is the offset
@@ -340,16 +384,9 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 	interrupted := ctx
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
-	numbers := []int32{partition}
-	if partition < 0 {
-		count, err := partitionCount(ctx, c.client, c.topic)
-		if err != nil {
-			return nil, err
-		}
-		numbers = numbers[:0]
-		for number := range count {
-			numbers = append(numbers, number)
-		}
+	numbers, err := partitionNumbers(ctx, c.client, c.topic, partition)
+	if err != nil {
+		return nil, err
 	}
 	c.pending = make(map[int32]wire.Offset)
 	var options []client.ConsumerOption
@@ -360,6 +397,10 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 			ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 			defer cancel()
 			first, end, err := c.ends(ctx, number)
+			if err == nil && first < end {
+				end, err = c.stopOffset(ctx, number, end)
+				end = max(first, end)
+			}
 			if err != nil && c.exitAtEnd && interrupted.Err() == nil && !errors.Is(err, wire.UnknownTopicOrPartition) {
 				c.fail(number, err)
 				return nil
@@ -376,7 +417,7 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 			return nil
 		})
 	}
-	err := asks.Wait() // a separate statement: a return statement could read the variable "options" before the goroutines have appended to it
+	err = asks.Wait() // a separate statement: a return statement could read the variable "options" before the goroutines have appended to it
 	return options, err
 }
 
@@ -392,6 +433,18 @@ func (c *consumption) offset(ctx context.Context, partition int32, timestamp int
 		return wire.NoOffset, err
 	}
 	return found[0].Offset, found[0].Err
+}
+
+// stopOffset returns the offset before which the run stops in a partition with the given end.
+func (c *consumption) stopOffset(ctx context.Context, partition int32, end wire.Offset) (wire.Offset, error) {
+	switch {
+	case c.until == nil:
+		return end, nil
+	case c.until.byTime():
+		found, err := c.offset(ctx, partition, c.until.timestamp)
+		return limitTo(end, found), err
+	}
+	return limitTo(end, c.until.offset), nil
 }
 
 // ends returns the offset at which the run begins to read a partition, and the end of the partition.

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"time"
@@ -143,17 +141,6 @@ func millis(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-// recordJSON is the output of consume --json for a record.
-type recordJSON struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	TimestampMS int64        `json:"timestamp_ms"`
-	Key         any          `json:"key"`
-	Value       any          `json:"value"`
-	Headers     []headerJSON `json:"headers"`
-}
-
 type headerJSON struct {
 	Key   any `json:"key"`
 	Value any `json:"value"`
@@ -169,25 +156,4 @@ func textJSON(b []byte) any {
 		return string(b)
 	}
 	return map[string]string{"base64": base64.StdEncoding.EncodeToString(b)}
-}
-
-// newJSONWriter returns a recordWriter that appends a JSON object on a line.
-func newJSONWriter() recordWriter {
-	var line bytes.Buffer
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	return func(dst []byte, r *client.Record) []byte {
-		record := recordJSON{
-			Topic: r.Topic, Partition: r.Partition, Offset: int64(r.Offset), TimestampMS: millis(r.Timestamp),
-			Key: textJSON(r.Key), Value: textJSON(r.Value), Headers: make([]headerJSON, len(r.Headers)),
-		}
-		for i, header := range r.Headers {
-			record.Headers[i] = headerJSON{Key: textJSON([]byte(header.Key)), Value: textJSON(header.Value)}
-		}
-		line.Reset()
-		if err := encoder.Encode(record); err != nil {
-			panic(err) // strings and numbers always have an encoding
-		}
-		return append(dst, line.Bytes()...)
-	}
 }

@@ -54,7 +54,6 @@ func TestInvalidFormatErrorListsTokens(t *testing.T) {
 
 func TestJSONKeepsEveryByte(t *testing.T) {
 	binary := &client.Record{Topic: "t", Offset: 1, Timestamp: time.UnixMilli(5), Value: []byte{0xff, 0}, Headers: []client.Header{{Key: "\xfe", Value: []byte{}}}}
-	write := newJSONWriter()
 	for _, c := range []struct {
 		record *client.Record
 		want   string
@@ -63,7 +62,7 @@ func TestJSONKeepsEveryByte(t *testing.T) {
 		{binary, `{"topic":"t","partition":0,"offset":1,"timestamp_ms":5,"key":null,"value":{"base64":"/wA="},"headers":[{"key":{"base64":"/g=="},"value":""}]}`},
 		{&client.Record{Topic: "t"}, `{"topic":"t","partition":0,"offset":0,"timestamp_ms":-1,"key":null,"value":null,"headers":[]}`},
 	} {
-		if got := string(write(nil, c.record)); got != c.want+"\n" {
+		if got, _ := new(renderer).render(t.Context(), nil, c.record); string(got) != c.want+"\n" {
 			t.Errorf("record as JSON = %s, want %s", got, c.want)
 		}
 	}
@@ -100,4 +99,15 @@ func TestTableEscapesControlCharacters(t *testing.T) {
 	if got := out.String(); got != want {
 		t.Errorf("table =\n%s\nwant\n%s", got, want)
 	}
+}
+
+// recordJSON is the output of consume --json for a record.
+type recordJSON struct {
+	Topic       string       `json:"topic"`
+	Partition   int32        `json:"partition"`
+	Offset      int64        `json:"offset"`
+	TimestampMS int64        `json:"timestamp_ms"`
+	Key         any          `json:"key"`
+	Value       any          `json:"value"`
+	Headers     []headerJSON `json:"headers"`
 }

@@ -34,6 +34,7 @@ type groupRun struct {
 
 	buffered  map[int32]wire.Offset // next offsets after the records in the output buffer
 	flushed   map[int32]wire.Offset // next offsets after the records that stdout has accepted
+	stops     map[int32]wire.Offset // offsets before which --until ends the partitions
 	owned     map[int32]bool
 	ctx       context.Context // context for the callbacks
 	ending    bool            // the member is leaving the group
@@ -74,6 +75,7 @@ func (g *groupRun) run(ctx context.Context) error {
 	from, _ := g.from.client()
 	g.ctx, g.owned, g.pending = ctx, make(map[int32]bool), make(map[int32]wire.Offset)
 	g.buffered, g.flushed, g.committed = make(map[int32]wire.Offset), make(map[int32]wire.Offset), make(map[int32]wire.Offset)
+	g.stops = make(map[int32]wire.Offset)
 	options := []client.GroupOption{
 		client.Topics(g.topic), client.From(from), client.ManualCommit(), client.CommitStart(), client.Instance(g.instance),
 		client.OnAssigned(g.assigned), client.OnRevoked(g.revoked), client.OnLost(g.lost),
@@ -109,7 +111,7 @@ func (g *groupRun) poll(ctx context.Context) error {
 		case err != nil && !errors.Is(err, context.DeadlineExceeded):
 			return err
 		}
-		over, err := g.writeAll(records)
+		over, err := g.writeAll(ctx, records)
 		if !over && err == nil {
 			g.passMarkers()
 		}
@@ -133,15 +135,19 @@ func (g *groupRun) poll(ctx context.Context) error {
 }
 
 // writeAll writes records. It returns true at the limit of --max-messages.
-func (g *groupRun) writeAll(records []client.Record) (over bool, err error) {
+func (g *groupRun) writeAll(ctx context.Context, records []client.Record) (over bool, err error) {
 	for i := range records {
 		r := &records[i]
-		g.line = g.write(g.line[:0], r)
-		if _, err := g.out.Write(g.line); err != nil {
+		if g.until != nil && r.Offset >= g.stops[r.Partition] {
+			_ = g.member.Pause(g.topic, r.Partition) // a pause only saves fetches
+			continue
+		}
+		full, err := g.write(ctx, r)
+		if err != nil {
 			return false, err
 		}
 		g.buffered[r.Partition] = r.Offset + 1
-		if g.written.Add(1) == g.limit { // never true for the limit 0
+		if full {
 			return true, nil
 		}
 	}
@@ -152,8 +158,15 @@ func (g *groupRun) writeAll(records []client.Record) (over bool, err error) {
 // the group would have a lag although it has read everything. Call passMarkers only after writeAll has written all records from Poll.
 func (g *groupRun) passMarkers() {
 	for _, position := range g.member.Positions() {
-		if position.Next > max(g.buffered[position.Partition], g.flushed[position.Partition]) {
-			g.buffered[position.Partition] = position.Next
+		next, handled := position.Next, max(g.buffered[position.Partition], g.flushed[position.Partition])
+		if stop := g.stops[position.Partition]; g.until != nil && next > stop {
+			if handled == 0 {
+				continue // the group may have begun after the stop, and must not go back
+			}
+			next = stop
+		}
+		if next > handled {
+			g.buffered[position.Partition] = next
 		}
 	}
 }
@@ -234,12 +247,15 @@ func (g *groupRun) assigned(partitions []client.PartitionName) {
 	for _, p := range partitions {
 		ctx, cancel := context.WithTimeout(g.ctx, leaderTimeout)
 		end, err := g.offset(ctx, p.Partition, client.Latest)
+		if err == nil {
+			end, err = g.stopOffset(ctx, p.Partition, end)
+		}
 		cancel()
 		if err != nil {
 			g.endErr = fmt.Errorf("find the end of %v: %w", partitionRef{p.Topic, p.Partition}, err)
 			return
 		}
-		g.pending[p.Partition] = end
+		g.pending[p.Partition], g.stops[p.Partition] = end, end
 	}
 }
 

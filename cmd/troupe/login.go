@@ -70,7 +70,8 @@ func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	}
 	config := &commandConfig{flags: cmd.Flags()}
 	config.supplyBootstrap()
-	return context.WithValue(cmd.Context(), securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std, config) }))
+	ctx := context.WithValue(cmd.Context(), commandConfigKey{}, config)
+	return context.WithValue(ctx, securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std, config) }))
 }
 
 // secure adds TLS and the user to the configuration of a client.

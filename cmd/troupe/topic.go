@@ -51,8 +51,8 @@ func newTopic(std streams) *cobra.Command {
 	var bootstrap string
 	cmd := &cobra.Command{
 		Use:   "topic",
-		Short: "Create, list, describe, alter, move and delete topics",
-		Long: `Topic has the commands that create, list, describe, alter and delete topics, move their partitions to other
+		Short: "Create, list, describe, alter, move, trim and delete topics",
+		Long: `Topic has the commands that create, list, describe, alter, trim and delete topics, move their partitions to other
 brokers, and elect the leaders of their partitions.`,
 		Example: `  troupe topic create access-log --partitions 6
   troupe topic list
@@ -63,6 +63,7 @@ brokers, and elect the leaders of their partitions.`,
 	cmd.AddCommand(
 		newTopicCreate(&bootstrap), newTopicList(&bootstrap), newTopicDescribe(std, &bootstrap),
 		newTopicAlter(&bootstrap), newTopicDelete(std, &bootstrap), newTopicReassign(std, &bootstrap), newTopicElectLeaders(std, &bootstrap),
+		newTopicTrim(std, &bootstrap),
 	)
 	return cmd
 }

@@ -256,3 +256,25 @@ func partitionCount(ctx context.Context, c *client.Client, topic string) (int32,
 	}
 	return int32(len(topics[0].Partitions)), nil
 }
+
+// partitionNumbers returns the given partition, or all partitions of the topic for -1.
+func partitionNumbers(ctx context.Context, c *client.Client, topic string, partition int32) ([]int32, error) {
+	if partition >= 0 {
+		return []int32{partition}, nil
+	}
+	count, err := partitionCount(ctx, c, topic)
+	numbers := make([]int32, count)
+	for number := range count {
+		numbers[number] = number
+	}
+	return numbers, err
+}
+
+// visibleSettings returns the settings of a topic for early checks and warnings. It returns none if they cannot be
+// read, because a user may lack that permission, and the broker enforces the settings anyway.
+func visibleSettings(ctx context.Context, c *client.Client, topic string) []client.ConfigEntry {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	entries, _ := c.DescribeConfigs(ctx, client.TopicConfigs(topic))
+	return entries
+}

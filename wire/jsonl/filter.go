@@ -26,6 +26,7 @@ type Filter struct {
 var (
 	filterForm = regexp.MustCompile(`(?s)^\s*((?:\\.|[^\\=!<>])+?)\s*(==|!=|<=|>=|=|<|>)\s*([^=<>~\s].*?)?\s*$`)
 	pathStep   = regexp.MustCompile(`(?s)(?:\\.|[^\\.\[\]])+`)
+	joined     = regexp.MustCompile(`(?i)(\s(and|or)\s|&&|\|\|).*[=<>]`)
 	escaped    = regexp.MustCompile(`(?s)\\(.)`)
 
 	errFilterForm = errors.New("write a field, one of = != < <= > >=, and a value, as in customer.id=7 or items.0.price<0")
@@ -54,6 +55,8 @@ func ParseFilter(text string) (Filter, error) {
 		}
 	case len(c) > 1 && c[0] == '\'' && c[len(c)-1] == '\'':
 		f.quoted, f.constant = true, c[1:len(c)-1]
+	case joined.MatchString(c):
+		return Filter{}, errors.New("a filter has only one condition; if this is one value, put it in quotes")
 	default:
 		f.number, f.numeric = parseNumber(c)
 	}
@@ -69,6 +72,11 @@ func (f Filter) HasField(document []byte) bool { return gjson.GetBytes(document,
 // Match reports whether a document is JSON and meets the condition. A missing field counts as null. A number is
 // compared with numbers, and with strings that hold a number. Other strings are compared byte by byte.
 func (f Filter) Match(document []byte) bool {
+	return f.operator == "" || f.MatchValid(document) && json.Valid(document)
+}
+
+// MatchValid is a faster Match for a document that is known to be valid JSON.
+func (f Filter) MatchValid(document []byte) bool {
 	if f.operator == "" {
 		return true
 	}
@@ -88,7 +96,7 @@ func (f Filter) Match(document []byte) bool {
 	default:
 		met = ok && order == 0
 	}
-	return met && json.Valid(document)
+	return met
 }
 
 // compare compares a value with the constant. It returns false if they are neither equal nor ordered.

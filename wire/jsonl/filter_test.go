@@ -34,7 +34,7 @@ func TestFilterNeverMatchesInvalidJSON(t *testing.T) {
 }
 
 func TestParseFilterRejectsUnclearConditions(t *testing.T) {
-	for _, text := range []string{"", "id", "=1", " =1", "id<", "id=>1", "id<>1", "id===1", "id=~x", `id="x`} {
+	for _, text := range []string{"", "id", "=1", " =1", "id<", "id=>1", "id<>1", "id===1", "id=~x", "id=1 and price<0", `id="x`} {
 		if _, err := ParseFilter(text); err == nil {
 			t.Errorf("ParseFilter(%q) = nil, want an error", text)
 		}

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/troupe-mq/troupe/cmd/input"
+	"github.com/troupe-mq/troupe/wire/schema"
+)
+
+// registryHelp explains how consume and produce connect to a schema registry.
+const registryHelp = `The login and the certificates for the registry come from the file of --command-config: basic.auth.user.info has
+USER:PASSWORD, and schema.registry.ssl.truststore.location and schema.registry.ssl.keystore.location name files.`
+
+// schemaFlags are the flags that say where consume and produce find schemas.
+type schemaFlags struct {
+	registry   string
+	key, value partFlags
+	inHeader   bool // only for produce
+}
+
+// partFlags choose the schema of the keys or of the values.
+type partFlags struct {
+	name    string // "key" or "value", with which the flags begin
+	files   []string
+	message string
+	subject string // only for produce
+	id      int32  // only for produce
+}
+
+func (f *schemaFlags) add(set *pflag.FlagSet) {
+	set.StringVar(&f.registry, "schema-registry", "", "`URL` of a schema registry with Confluent's API")
+	f.key.name, f.value.name = "key", "value"
+	for _, p := range []*partFlags{&f.key, &f.value} {
+		set.StringArrayVar(&p.files, p.name+"-schema", nil, ".avsc, .proto or .json `file` for the "+p.name+"s; repeat it for imported files")
+		set.StringVar(&p.message, p.name+"-message", "", "`name` of the Protobuf message of the "+p.name+"s, if it is not the first")
+	}
+}
+
+// addForProduce adds the flags of add, and those that choose a schema of the registry.
+func (f *schemaFlags) addForProduce(set *pflag.FlagSet) {
+	f.add(set)
+	for _, p := range []*partFlags{&f.key, &f.value} {
+		set.StringVar(&p.subject, p.name+"-subject", "", "encode the "+p.name+"s with the latest schema of this `subject`")
+		set.Int32Var(&p.id, p.name+"-schema-id", 0, "encode the "+p.name+"s with the schema of this `id`")
+	}
+	set.BoolVar(&f.inHeader, "schema-id-in-header", false, "name the schema in a header instead of a prefix")
+}
+
+// open reads the schema files and the settings of the registry. It does not connect.
+func (f *schemaFlags) open(cmd *cobra.Command) (schemas schema.Decoder, err error) {
+	if schemas.Key, err = f.key.readSchema(); err != nil {
+		return schemas, err
+	}
+	if schemas.Value, err = f.value.readSchema(); err != nil || !cmd.Flags().Changed("schema-registry") {
+		return schemas, err
+	}
+	cfg, err := registryConfig(cmd.Context())
+	if err != nil {
+		return schemas, err
+	}
+	cfg.URL = f.registry
+	if schemas.Registry, err = schema.NewRegistry(cfg); err != nil {
+		return schemas, usagef("--schema-registry: %w", err)
+	}
+	return schemas, nil
+}
+
+// readSchema returns the schema in the files, or nil without files.
+func (p *partFlags) readSchema() (*schema.Schema, error) {
+	if len(p.files) == 0 {
+		return nil, nil
+	}
+	files := make([]schema.File, len(p.files))
+	for i, path := range p.files {
+		var err error
+		if files[i].Name, err = input.Path(path, os.Getenv("HOME")); err == nil {
+			files[i].Text, err = input.ReadFile(files[i].Name, schema.MaxBytes)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--%s-schema: %w", p.name, err)
+		}
+	}
+	parsed, err := schema.Parse(p.message, files...)
+	if err != nil {
+		return nil, fmt.Errorf("--%s-schema: %w", p.name, err)
+	}
+	return parsed, nil
+}
+
+// registryConfig returns the login and the TLS settings of the registry in a client's file, which is optional. The
+// registry never gets the credentials for the brokers.
+func registryConfig(ctx context.Context) (cfg schema.RegistryConfig, err error) {
+	file, ok := ctx.Value(commandConfigKey{}).(*commandConfig)
+	if !ok {
+		return cfg, nil
+	}
+	all, err := file.read()
+	if err != nil {
+		return cfg, err
+	}
+	settings := make(map[string]string)
+	for key, value := range all {
+		if key, found := strings.CutPrefix(key, "schema.registry."); found {
+			settings[key] = value
+		}
+	}
+	const loginKey = "basic.auth.user.info"
+	if login := cmp.Or(settings[loginKey], all[loginKey]); login != "" {
+		var found bool
+		if cfg.User, cfg.Password, found = strings.Cut(login, ":"); !found {
+			return cfg, usagef("%s in --command-config: write USER:PASSWORD", loginKey)
+		}
+	}
+	if cfg.TLS, err = clientTLS(settings); err != nil {
+		return cfg, fmt.Errorf("schema.registry.ssl.* in --command-config: %w", err)
+	}
+	return cfg, nil
+}
