@@ -38,6 +38,7 @@ type cluster struct {
 	stores    map[string]objects.Store // exceptions from the field "store", by URL
 	source    clusterSource            // source of mirrors at any address
 	secondDir string                   // a log directory besides /data for each broker that starts; or ""
+	logger    *slog.Logger             // log of all brokers; or nil
 
 	mu      sync.Mutex
 	members map[wire.BrokerID]*testBroker // running brokers
@@ -150,7 +151,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 		cfg.Registration.Directories = append(cfg.Registration.Directories, metadata.DirectoryID(second.Identity().DirectoryID))
 	}
 	c.Broker, err = Start(ctx, cfg, Dependencies{
-		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: logger,
+		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: cmp.Or(cl.logger, logger),
 		Connections: twoConnections,
 		OpenSource:  func([]string, wire.MirrorLogin, string) (mirror.Source, error) { return &cl.source, nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {

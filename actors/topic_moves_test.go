@@ -2,13 +2,16 @@ package actors
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // move reassigns the only partition of the topic orders to some brokers, and waits until all brokers know the
@@ -135,6 +138,27 @@ func TestConfigurationChangeAppliesToALogThatIsBeingOpened(t *testing.T) {
 		cl.leader(topic.ID, 0)
 		if got := c.partitions.Find(topic.ID, 0).Log().Config().SegmentBytes; got != 2_000_000 {
 			t.Errorf("segment.bytes of the log = %d, want 2000000", got)
+		}
+	})
+}
+
+func TestFinishedMovesLogNoWarning(t *testing.T) {
+	slow.Test(t)
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		logger := slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		cl := (&cluster{t: t, logger: logger}).found(3)
+		defer cl.end()
+		topic := cl.balanced()
+		cl.add(4)
+		cl.any().awaitBalance("broker 4 has its share", func(b *wire.Balance) bool { return b.Even && cl.replicasOn(4) > 0 })
+		for _, to := range [][]wire.BrokerID{{1, 2, 3}, {2, 3, 4}, {4, 1, 3}} {
+			cl.move(to...)
+			cl.inSync(topic, 1, 3)
+		}
+		synctest.Wait()
+		if logged.Len() > 0 {
+			t.Errorf("warnings after balancing and reassignments =\n%swant none", &logged)
 		}
 	})
 }

@@ -336,7 +336,7 @@ func (t *topicActor) onTerminated(ctx actor.Context, who *actor.PID) {
 			t.runSwitch(ctx, s, log)
 			return
 		}
-		if !t.stopping && !s.offline {
+		if !t.stopping && !s.offline && !s.gone {
 			t.metrics.replicaStopped()
 			t.logger.Warn("replica stopped", "partition", number)
 		}
