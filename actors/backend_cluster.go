@@ -34,7 +34,7 @@ func (b *Broker) DescribeCluster(ctx context.Context) wire.ClusterDescription {
 			return described
 		}
 	}
-	return b.Cluster()
+	return b.confirmedCluster(ctx)
 }
 
 // Cluster describes the cluster from the metadata of this broker, without a request to another broker.

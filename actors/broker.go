@@ -302,8 +302,8 @@ func (b *Broker) startBrokerActor(deps Dependencies, metrics *Metrics) (opened <
 func (b *Broker) describe(deps Dependencies) {
 	cfg := &b.cfg
 	b.gossipKeys = controller.NewKeyRotation(b.sys, deps.GossipKeys)
-	b.sys.Forwards.Handle(wire.KindDescribeCluster, system.Answering(func(context.Context, *wire.Empty) (wire.Message, error) {
-		described := b.Cluster()
+	b.sys.Forwards.Handle(wire.KindDescribeCluster, system.Answering(func(ctx context.Context, _ *wire.Empty) (wire.Message, error) {
+		described := b.confirmedCluster(ctx)
 		return &described, nil
 	}))
 	if deps.Connections == nil {

@@ -1,0 +1,59 @@
+package actors
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+func (cl *cluster) awaitRedundant() {
+	cl.t.Helper()
+	cl.awaitVoters(1, 2, 3)
+	cl.awaitReady()
+	cl.await("the cluster survives a failure", func() bool { return cl.any().ClusterHealth(cl.t.Context()).MayLose == 1 })
+}
+
+func TestFirstHealthAfterLossOfMostVotersIsNotHealthy(t *testing.T) {
+	for name, fail := range map[string]func(*cluster, ...wire.BrokerID){
+		"killed": (*cluster).killAtOnce,
+		"silent": func(cl *cluster, _ ...wire.BrokerID) { cl.net.lose(func(wire.BrokerID, any) bool { return true }) },
+	} {
+		for _, asked := range []wire.BrokerID{1, 2} { // the controller, and another voter
+			t.Run(fmt.Sprint(name, ", broker ", asked), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					cl := startCluster(t, 3)
+					defer cl.end()
+					cl.awaitRedundant()
+					fail(cl, 3-asked, 3)
+					defer cl.net.lose(nil)
+					h := cl.members[asked].ClusterHealth(t.Context())
+					if h.Healthy || h.MayLose != 0 || !strings.HasPrefix(h.Reasons[0], "no controller can be reached") {
+						t.Errorf("health = %+v, want no controller", h)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestClusterStaysHealthyIfVotersAnswerOnlyRaft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := startCluster(t, 3)
+		defer cl.end()
+		cl.awaitRedundant()
+		began := time.Now()
+		if h := cl.members[2].ClusterHealth(t.Context()); !h.Healthy || time.Since(began) >= majorityTime {
+			t.Errorf("health = %+v after a virtual %s, want healthy at once", h, time.Since(began))
+		}
+		cl.net.lose(func(_ wire.BrokerID, m any) bool { _, is := m.(*wire.Forwarded); return is })
+		defer cl.net.lose(nil)
+		began = time.Now()
+		if h := cl.members[1].ClusterHealth(t.Context()); !h.Healthy || time.Since(began) < majorityTime {
+			t.Errorf("health without answers = %+v after a virtual %s, want healthy after %s", h, time.Since(began), majorityTime)
+		}
+	})
+}
