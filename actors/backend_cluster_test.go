@@ -136,7 +136,7 @@ func TestHealthDependsOnVotersAndPartitions(t *testing.T) {
 			wire.ClusterHealth{Healthy: true},
 		},
 	} {
-		h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}}
+		h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}, image: metadata.NewImage().Local(1, nil)}
 		h.checkQuorum(&wire.Quorum{Leader: 1, Voters: c.voters})
 		for i := range c.partitions {
 			h.checkPartition("t", int32(i), &c.partitions[i], c.needed)

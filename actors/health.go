@@ -3,8 +3,10 @@ package actors
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/explain"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -33,7 +35,9 @@ type health struct {
 	advice  [reasonKinds]string // what to do about the first reason of each kind
 	more    [reasonKinds]int    // number of reasons that found has no room for
 
-	unreachable []wire.BrokerID
+	unreachable   []wire.BrokerID
+	hasController bool
+	image         *metadata.Local
 }
 
 // healthOf returns the health of a cluster. The cluster is healthy if every partition has a leader and all its replicas
@@ -44,7 +48,7 @@ type health struct {
 // MayLose is the number of broker failures that every partition and the metadata log survive. A partition needs
 // min.insync.replicas replicas in sync, and the metadata log needs a majority of its voters.
 func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.ClusterHealth {
-	h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}}
+	h := health{ClusterHealth: wire.ClusterHealth{Healthy: true}, hasController: described.Quorum.Leader != wire.NoBroker, image: image}
 	h.checkController(&described.Quorum)
 	for _, blocker := range described.Blockers {
 		h.warn("replicas cannot move: %s", blocker)
@@ -114,9 +118,11 @@ func (h *health) advise(kind int, format string, args ...any) {
 
 // adviseRestart adds the advice to start a broker again.
 func (h *health) adviseRestart(kind int, broker wire.BrokerID) {
-	h.advise(kind, "start broker %d again, or look into its log for the cause; "+
-		"if it is lost for good, move its partitions to other brokers: troupe cluster remove-broker %d",
-		broker, broker)
+	if h.advice[kind] != "" {
+		return // ValidateRemoval visits all partitions of the broker
+	}
+	advice, command := explain.LostBroker(broker, h.hasController, h.image.ValidateRemoval(broker))
+	h.advise(kind, "start broker %d again, or look into its log for the cause; if it is lost for good, %s: %s", broker, advice, command)
 }
 
 // reasons returns at most maxReasons reasons, the most important ones first. If it leaves out reasons, a further element says
@@ -253,9 +259,25 @@ func (h *health) checkPartition(topic string, number int32, p *wire.Partition, n
 		h.advise(becauseBehind, "wait: the replicas copy the records that they lack; if this lasts, look into the logs of their brokers")
 	}
 	h.limitLosses(inSync-needed, "%s/%d needs %d replica(s) in sync and has %d", topic, number, needed, inSync)
-	if inSync <= needed && len(p.Replicas) <= needed {
-		h.advise(becauseNotRedundant, "give topic %s more replicas: troupe topic reassign %s --brokers 1,2,3 --replication-factor 3", topic, topic)
+	if inSync <= needed && len(p.Replicas) <= needed && h.advice[becauseNotRedundant] == "" {
+		h.adviseReplicas(topic, max(needed+1, 3))
 	}
+}
+
+// adviseReplicas adds the advice to give a topic that many replicas, on the brokers that can take them.
+func (h *health) adviseReplicas(topic string, replicas int) {
+	var ids []string
+	for _, b := range h.image.Brokers() {
+		if r, _ := h.image.Registration(b.ID); standingOf(h.image, &r) == wire.BrokerOnline {
+			ids = append(ids, fmt.Sprint(b.ID))
+		}
+	}
+	if len(ids) < replicas {
+		h.advise(becauseNotRedundant, "run %d brokers and give topic %s as many replicas, or keep its min.insync.replicas below its replicas", replicas, topic)
+		return
+	}
+	h.advise(becauseNotRedundant, "give topic %s more replicas: troupe topic reassign %s --brokers %s --replication-factor %d",
+		topic, topic, strings.Join(ids, ","), replicas)
 }
 
 // limitLosses lowers MayLose to n. The first time that n is 0 or less, it also adds the reason.

@@ -15,7 +15,10 @@ func (e *Explainer) Broker(ctx context.Context, id wire.BrokerID) (wire.Diagnosi
 	if at < 0 {
 		return wire.Diagnosis{}, wire.Errorf(wire.BrokerIDNotRegistered, "there is no broker %d", id)
 	}
-	rules := explain.Broker{ClusterBroker: report.Cluster.Brokers[at]}
+	rules := explain.Broker{ClusterBroker: report.Cluster.Brokers[at], NoController: report.Cluster.Quorum.Leader == wire.NoBroker}
+	if !rules.Standing.Serves() {
+		rules.Unremovable = e.Sys.Image.Load().ValidateRemoval(id)
+	}
 	rules.Tiered = slices.ContainsFunc(report.Topics, func(t wire.TopicReport) bool { return t.Tier != nil })
 	if missing := slices.IndexFunc(report.Missing, func(m wire.MissingReport) bool { return m.Broker == id }); missing >= 0 {
 		rules.Missing = report.Missing[missing].Reason

@@ -24,6 +24,9 @@ type Broker struct {
 	Missing string             // why the broker has sent no report, or ""
 	Report  *wire.BrokerReport // latest report of the broker, or nil
 	Tiered  bool               // the cluster has tiered topics
+
+	NoController bool
+	Unremovable  error // why the controller would refuse to remove the broker, or nil
 }
 
 // Diagnose explains whether a broker and its disks work.
@@ -35,10 +38,11 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 	switch {
 	case !b.Standing.Serves():
 		d.Summary = fmt.Sprintf("Broker %d does not serve clients.", b.ID)
+		advice, command := LostBroker(b.ID, !b.NoController, b.Unremovable)
 		add(wire.StateProblem,
 			fmt.Sprintf("Start broker %d again, or restore its network. The broker's log says why it stopped. "+
-				"If the broker is lost permanently, move its partitions to other brokers:", b.ID),
-			fmt.Sprintf("troupe cluster remove-broker %d", b.ID),
+				"If the broker is lost permanently, %s:", b.ID, advice),
+			command,
 			fmt.Sprintf("The other brokers get no messages from broker %d (%s).", b.ID, b.ClusterAddress),
 			fmt.Sprintf("Broker %d is not running, cannot be reached, is still starting, or has a disk that hangs.", b.ID))
 	case b.Missing != "":

@@ -161,6 +161,15 @@ func (img *Image) isReplaceableVoter(b *broker, voters []uint64) bool {
 	})
 }
 
+// ValidateRemoval returns the error with which a controller would refuse to remove a broker, or nil.
+func (img *Image) ValidateRemoval(id wire.BrokerID) error {
+	b := img.broker(id)
+	if b == nil {
+		return brokerUnknown(id)
+	}
+	return img.validateRemoval(b)
+}
+
 // validateRemoval returns an error if a broker cannot be removed, because the other brokers are too few for the replicas
 // of a partition.
 func (img *Image) validateRemoval(b *broker) error {

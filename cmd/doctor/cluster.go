@@ -20,6 +20,8 @@ type Cluster struct {
 	From    int // metadata version of the cluster
 	To      int // metadata version that all brokers support
 
+	NoController string // what to do because the cluster has no controller; "" if it has one
+
 	Balance *wire.Balance      // nil if it is unknown
 	Backups *wire.BackupStatus // nil if it is unknown
 	Probes  []wire.StoreProbe
@@ -39,6 +41,8 @@ type Broker struct {
 	Machine  string // host at which other brokers reach this broker, or ""; suggested instead of a wrong Host
 	Troubles []string
 	Warnings []string
+
+	Unremovable error // why the controller would not remove this broker; only for a broker that is not online
 
 	Objections []Objection // objections of this version of Troupe to the settings that the broker describes
 
@@ -69,8 +73,11 @@ const maxPartitions = 3
 
 // CheckCluster returns what an operator should change in a cluster.
 func CheckCluster(c *Cluster) (findings []Finding) {
+	if c.NoController != "" {
+		findings = append(findings, Finding{Subject: "cluster", Problem: c.NoController, Mend: "troupe cluster health"})
+	}
 	for i := range c.Brokers {
-		findings = append(findings, checkBroker(&c.Brokers[i], c.Remote)...)
+		findings = append(findings, checkBroker(&c.Brokers[i], c)...)
 	}
 	findings = append(findings, checkClocks(c.Brokers)...)
 	var online []string
@@ -98,18 +105,23 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 	return findings
 }
 
-func checkBroker(b *Broker, remote bool) (findings []Finding) {
+func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
 	name, id := b.name(), strconv.Itoa(int(b.ID))
 	if b.State == string(wire.BrokerDraining) {
-		return []Finding{{Subject: name, Problem: "the broker is being removed, and its removal has not ended yet", Mend: "troupe cluster remove-broker " + id}}
+		mend := "troupe cluster remove-broker " + id
+		if c.NoController != "" || b.Unremovable != nil {
+			mend = "troupe cluster health"
+		}
+		return []Finding{{Subject: name, Problem: "the broker is being removed, and its removal has not ended yet", Mend: mend}}
 	}
 	if !b.Online {
+		advice, command := explain.LostBroker(wire.BrokerID(b.ID), c.NoController == "", b.Unremovable)
 		return []Finding{{
-			Subject: name, Problem: "the broker is " + b.State + "; if it is lost permanently, use \"troupe cluster remove-broker " + id + "\"",
+			Subject: name, Problem: fmt.Sprintf("the broker is %s; if it is lost permanently, %s: %q", b.State, advice, command),
 			Mend: "sudo systemctl restart troupe", Where: "shell on the machine of " + name,
 		}}
 	}
-	if problem := addressProblem(b, remote); problem != "" {
+	if problem := addressProblem(b, c.Remote); problem != "" {
 		host := b.Machine
 		if host == "" || host == b.Host {
 			host = "HOST"

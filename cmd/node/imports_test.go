@@ -113,7 +113,7 @@ var mayImport = map[string][]string{
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/objects", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror",
+		"wire", "wire/peer", "storage", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 

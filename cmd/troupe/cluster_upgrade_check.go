@@ -80,6 +80,10 @@ variables KAFKA_* and TROUPE_* of this shell count as part of that file; for var
 				return err
 			}
 			checkSettings(ctx, c, cfg, &u)
+			if u.Cluster.NoController != "" {
+				note(ctx, "the versions were not checked: the cluster has no controller")
+				return nil
+			}
 			progress, err := upgradeProgress(ctx, c)
 			if err != nil {
 				return explain(err, "")

@@ -226,6 +226,10 @@ func examineCluster(ctx context.Context, bootstrap string, remote bool, now time
 			checks.Go(func() { checkAddress(ctx, c, &found.Brokers[i]) })
 		}
 		checks.Wait()
+		if found.NoController != "" {
+			note(ctx, "the versions, the shares of the brokers, the backups and tiered storage were not checked: the cluster has no controller")
+			return nil
+		}
 		upgrade, err := upgradeProgress(ctx, c)
 		if err != nil {
 			note(ctx, "the versions were not checked: %v", err)
@@ -282,7 +286,9 @@ func readCluster(ctx context.Context, c *client.Client) (*doctor.Cluster, error)
 	if err != nil {
 		return nil, explain(err, "")
 	}
-	found := &doctor.Cluster{Topics: topics}
+	found := &doctor.Cluster{Topics: topics, NoController: controllerProblem(newClusterJSON(&cluster))}
+	previews, cancel := context.WithTimeout(ctx, adminTimeout/3) // leaves time for the other checks
+	defer cancel()
 	for i := range cluster.Brokers {
 		b := &cluster.Brokers[i]
 		one := doctor.Broker{
@@ -291,6 +297,9 @@ func readCluster(ctx context.Context, c *client.Client) (*doctor.Cluster, error)
 		}
 		if host, _, err := net.SplitHostPort(b.ClusterAddress); err == nil && !wire.IsLoopback(host) {
 			one.Machine = host
+		}
+		if !one.Online && found.NoController == "" {
+			_, one.Unremovable = c.PreviewRemoval(previews, one.ID)
 		}
 		found.Brokers = append(found.Brokers, one)
 	}

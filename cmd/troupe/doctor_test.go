@@ -5,7 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 func TestDoctorChecksRunningCluster(t *testing.T) {
@@ -43,6 +46,32 @@ func TestDoctorNamesStrayDirectoriesWithTheirSize(t *testing.T) {
 			t.Errorf("%s = %q, want %q", args, got.out, want)
 		}
 	}
+}
+
+func TestDoctorGivesPossibleAdviceAfterLossOfBrokers(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	brokers, _ := startThree(t)
+	bootstrap := "--bootstrap=" + brokers[0].ready["kafka"]
+	must(t, "", "topic", "create", "orders", "--replication-factor=3", bootstrap)
+	expect := func(want string) {
+		t.Helper()
+		for _, args := range [][]string{{"doctor", bootstrap}, {"cluster", "upgrade", "--check", bootstrap}} {
+			got := inProcess(t, "", args...)
+			if got.code != exitFailed || !strings.Contains(got.out, want) {
+				t.Errorf("%s = %+v, want a failure with %q", args, got, want)
+			}
+			for _, wrong := range []string{"remove-broker", "upgrade", "no answer"} {
+				if strings.Contains(got.out+got.err, wrong) {
+					t.Errorf("%s = %+v, want no %q", args, got, wrong)
+				}
+			}
+		}
+	}
+	brokers[2].stop(t, syscall.SIGTERM)
+	expect(`too few other brokers can take its replicas: "troupe broker --join ADDRESS --node-id 3"`)
+	brokers[1].kill(t)
+	expect("cluster: no controller can be reached; most of the voters")
 }
 
 // writeFile returns the name of a new configuration file.

@@ -47,6 +47,9 @@ type Upgrade = wire.UpgradeProgress
 func (cl *Client) FinishUpgrade(ctx context.Context, dryRun bool) (Upgrade, error) {
 	var reply wire.UpgradeProgress
 	if err := cl.askWithRetries(ctx, wire.KindFinishUpgrade, &wire.FinishUpgrade{DryRun: dryRun}, &reply); err != nil {
+		if dryRun {
+			return Upgrade{}, fmt.Errorf("ask for the metadata versions: %w", err)
+		}
 		return Upgrade{}, fmt.Errorf("finish the upgrade: %w", err)
 	}
 	return reply, nil
