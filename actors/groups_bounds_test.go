@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
@@ -67,6 +68,31 @@ func TestReportsAreAboutTheSameGroupsIfThereAreTooMany(t *testing.T) {
 		for range 5 {
 			if !slices.Equal(reported(), first) {
 				t.Fatal("two reports are about different groups, want the same")
+			}
+		}
+		c.alter(allBrokersConfig, fmt.Sprint("group.lag.max.groups=", groups))
+		if reports, leftOut := c.groups.Reports(t.Context()); len(reports) != groups || leftOut != 0 {
+			t.Errorf("reported groups with a higher limit = %d, and %d left out; want all %d", len(reports), leftOut, groups)
+		}
+	})
+}
+
+func TestSettingLimitsGroupsWithLagAndLogSaysSoOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged strings.Builder
+		c := startWith(t, Dependencies{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		defer c.end()
+		c.topic("orders", 1)
+		for _, id := range []wire.GroupID{"a", "b", "c"} {
+			c.commitOffset(id, "orders", 1)
+		}
+		for _, step := range []struct{ limit, warnings int }{{3, 0}, {2, 1}, {1, 1}, {3, 1}, {2, 2}} {
+			c.alter(allBrokersConfig, fmt.Sprint("group.lag.max.groups=", step.limit))
+			reports, leftOut := c.groups.Reports(t.Context())
+			synctest.Wait()
+			warnings := strings.Count(logged.String(), "raise group.lag.max.groups")
+			if len(reports) != step.limit || leftOut != 3-step.limit || warnings != step.warnings {
+				t.Errorf("%d of 3 groups reported, %d left out, %d warnings; want %+v", len(reports), leftOut, warnings, step)
 			}
 		}
 	})

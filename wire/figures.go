@@ -22,7 +22,7 @@ type Figures struct {
 	MovingTo         int // replicas that a reassignment adds on this broker
 
 	Groups        []GroupFigures // groups that this broker coordinates; up to five seconds old
-	GroupsLeftOut int            // groups that are missing because there are more than MaxReportedGroups
+	GroupsLeftOut int            // groups that are missing because there are more than group.lag.max.groups
 	Disks         []Disk
 	Tiers         *TierFigures // nil if this broker has no remote.storage.url
 }

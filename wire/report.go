@@ -24,7 +24,7 @@ const (
 	MaxSamples = int(time.Hour / SampleTime)
 	// MaxReportedTopics is the largest number of topics in a BrokerReport. A broker leaves out the topics with the least traffic.
 	MaxReportedTopics = 20_000
-	// MaxReportedGroups is the largest number of groups in a BrokerReport.
+	// MaxReportedGroups is the default of group.lag.max.groups, the largest number of groups in a BrokerReport.
 	MaxReportedGroups = 2_000
 	// MaxReportedPartitions is the largest number of partitions in each list of partitions in a report.
 	MaxReportedPartitions = 1_000

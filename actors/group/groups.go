@@ -27,6 +27,7 @@ type Groups struct {
 	shards     *coordinator.Shards
 	calls      atomic.Uint64 // number of the last call
 	config     atomic.Pointer[group.Config]
+	tooMany    atomic.Bool // the last report has reached group.lag.max.groups
 
 	askShareState func(q wire.ShareStateRequest, answered func(*wire.ShareState))
 

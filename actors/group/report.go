@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/cluster/group"
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// maxReportedOffsets is the largest number of committed offsets in a report about all groups on this broker.
-const maxReportedOffsets = 200_000
+// reportedOffsets returns the largest number of committed offsets in a report that may have the given number of groups.
+func reportedOffsets(groups int) int64 { return min(max(100*int64(groups), 200_000), 500_000) }
 
 // reportGroup asks a coordinator for a report about its group.
 type reportGroup struct{ reports *groupReports }
@@ -33,12 +34,13 @@ func (r *groupReports) of(g *group.Group) wire.GroupReport {
 	return g.Report(r.offsets.Add(-int64(g.CommittedOffsets())) >= 0)
 }
 
-// Reports describes the groups that this broker coordinates, up to wire.MaxReportedGroups. It also returns the number of groups
+// Reports describes the groups that this broker coordinates, up to group.lag.max.groups. It also returns the number of groups
 // that it has left out. If ctx ends before some groups have answered, these groups are left out, too.
 func (g *Groups) Reports(ctx context.Context) (reports []wire.GroupReport, leftOut int) {
 	var awake []*groupRun
 	collected := &groupReports{}
-	collected.offsets.Store(maxReportedOffsets)
+	limit := int(g.sys.Image.Load().Number(metadata.KeyLagMaxGroups))
+	collected.offsets.Store(reportedOffsets(limit))
 	type sleeping struct {
 		shard  *groupShard
 		groups int // number of its groups that have no actor
@@ -62,11 +64,11 @@ func (g *Groups) Reports(ctx context.Context) (reports []wire.GroupReport, leftO
 			asleep = append(asleep, sleeping{state, groups})
 		}
 	}
-	if over := len(awake) - wire.MaxReportedGroups; over > 0 {
+	if over := len(awake) - limit; over > 0 {
 		slices.SortFunc(awake, func(a, b *groupRun) int { return cmp.Compare(a.id, b.id) }) // so that repeated reports include the same groups
-		awake, leftOut = awake[:wire.MaxReportedGroups], over
+		awake, leftOut = awake[:limit], over
 	}
-	room, answers := wire.MaxReportedGroups-len(awake), len(awake)
+	room, answers := limit-len(awake), len(awake)
 	collected.reply = make(chan []wire.GroupReport, len(awake)+len(asleep))
 	for _, run := range awake {
 		g.sys.Send(run.pid, &reportGroup{collected})
@@ -79,6 +81,9 @@ func (g *Groups) Reports(ctx context.Context) (reports []wire.GroupReport, leftO
 		}
 		room, answers, expected = room-s.groups, answers+1, expected+s.groups
 		g.sys.Send(s.shard.runtime.Shard.PID, &reportAsleep{collected, s.groups})
+	}
+	if over := leftOut > 0; !g.tooMany.Swap(over) && over {
+		g.sys.Logger.Warn("lag of some groups is not measured: raise group.lag.max.groups", "groups", leftOut, "limit", limit)
 	}
 	for range answers {
 		select {

@@ -3,10 +3,15 @@ package metadata
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/troupe-mq/troupe/wire"
 )
+
+// KeyLagMaxGroups is the broker key that limits the groups in a report. Its upper bound keeps a report small enough for
+// one message between brokers.
+const KeyLagMaxGroups = "group.lag.max.groups"
 
 // brokerGroupKeys are the broker keys that concern consumer groups.
 var brokerGroupKeys = []ConfigKey{
@@ -79,6 +84,11 @@ var brokerGroupKeys = []ConfigKey{
 	{
 		Name: "group.streams.initial.rebalance.delay.ms", Type: wire.TypeInt, Default: "3000", Update: PerBroker,
 		Doc: "How long a streams protocol group waits for more members after the first one, before it assigns tasks, in milliseconds.",
+	},
+	{
+		Name: KeyLagMaxGroups, Type: wire.TypeInt, Default: strconv.Itoa(wire.MaxReportedGroups), validate: between(1, 20_000), Update: PerBroker,
+		Doc: "The largest number of its groups whose lag a broker measures for the metrics, the console and troupe top; up to 20000. " +
+			"The metric troupe_groups_without_lag counts the others.",
 	},
 	{
 		Name: "offsets.retention.minutes", Type: wire.TypeInt, Default: "10080", Update: PerBroker,

@@ -134,7 +134,8 @@ func (p *page) groupLag(d *data) {
 			without++
 		}
 	}
-	p.one("troupe_groups_without_lag", "Groups whose lag is missing here, because the broker coordinates too many groups or offsets.", float64(without))
+	p.one("troupe_groups_without_lag",
+		"Groups whose lag is missing here, because the broker coordinates more groups or offsets than group.lag.max.groups allows.", float64(without))
 }
 
 // shareGroups writes the metrics of each share group about its unprocessed records, by topic.
