@@ -87,13 +87,28 @@ func (e *Explainer) fill(ctx context.Context, p *description, id wire.GroupID) (
 		}
 		p.partitions = p.partitions[:maxPartitions]
 	}
-	e.measure(ctx, p.partitions)
+	p.partitions = e.measureWithUnlisted(ctx, p.partitions)
 	history, err := ask[*wire.GroupRebalances](ctx, e, &wire.GroupHistory{Group: id})
 	if err != nil {
 		return err
 	}
 	p.rebalances = history.Rebalances
 	return nil
+}
+
+// measureWithUnlisted measures the partitions of a group. It adds the other partitions of their topics that have records, so
+// that the group does not seem to have read everything.
+func (e *Explainer) measureWithUnlisted(ctx context.Context, listed []wire.PartitionProgress) []wire.PartitionProgress {
+	image := e.Sys.Image.Load()
+	all := slices.Concat(listed, explain.Unlisted(listed, func(name string) int32 {
+		topic, _ := image.Topic(name)
+		return topic.Partitions
+	}, maxPartitions-len(listed)))
+	e.measure(ctx, all)
+	added := slices.DeleteFunc(all[len(listed):], func(p wire.PartitionProgress) bool { return !explain.IsUncounted(&p) })
+	all = all[:len(listed)+len(added)]
+	explain.SortProgress(all)
+	return all
 }
 
 // ask sends a request to the coordinator of the group that the request names.

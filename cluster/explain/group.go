@@ -60,7 +60,8 @@ func (g *Group) Diagnose() wire.Diagnosis {
 		}
 		d.Findings = append(d.Findings, g.finding(partitions))
 	}
-	d.Summary = g.summary(len(all) > 0)
+	uncounted := Uncounted(g.Partitions)
+	d.Summary = strings.TrimSpace(g.summary(len(all) > 0, uncounted != "") + " " + uncounted)
 	return d
 }
 
@@ -79,7 +80,7 @@ func lagOf(partitions []*wire.PartitionProgress) (lag int64) {
 	return lag
 }
 
-func (g *Group) summary(behind bool) string {
+func (g *Group) summary(behind, uncounted bool) string {
 	var lag int64
 	var oldest time.Duration
 	for i := range g.Partitions {
@@ -92,6 +93,10 @@ func (g *Group) summary(behind bool) string {
 		return name + " has no members and no committed offsets."
 	case lag == 0 && behind:
 		return name + " needs attention."
+	case lag == 0 && uncounted && len(g.Members) == 0:
+		return name + " has no members, and no known lag."
+	case lag == 0 && uncounted:
+		return name + " has no known lag."
 	case lag == 0 && len(g.Members) == 0:
 		return name + " has no members, and has read all records."
 	case lag == 0:
@@ -127,7 +132,10 @@ func (g *Group) trend() string {
 func (g *Group) finding(partitions []*wire.PartitionProgress) wire.Finding {
 	p, owner := partitions[0], g.member[partitions[0].Member]
 	group := ShellWord(string(g.Group))
-	f := wire.Finding{Chain: []string{waiting(partitions)}}
+	var f wire.Finding
+	if counted := slices.DeleteFunc(slices.Clone(partitions), IsUncounted); len(counted) > 0 {
+		f.Chain = []string{waiting(counted)}
+	}
 	if len(partitions) == 1 {
 		f.Topic, f.Partition = p.Topic, p.Partition
 	}
@@ -240,7 +248,11 @@ func (g *Group) explainReading(f *wire.Finding, partitions []*wire.PartitionProg
 		rate, arrives := rates(partitions)
 		because("The group reads %s, and %s arrive.", perSecond(rate), perSecond(arrives))
 		if rate > arrives { // the group may read less than arrives if a member has not begun to read some partitions
-			because("It will have caught up in about %s.", long(time.Duration(float64(lagOf(partitions))/(rate-arrives)*float64(time.Second))))
+			about := "about"
+			if slices.ContainsFunc(partitions, IsUncounted) {
+				about = "no less than"
+			}
+			because("It will have caught up in %s %s.", about, long(time.Duration(float64(lagOf(partitions))/(rate-arrives)*float64(time.Second))))
 		}
 		f.Advice = "Wait."
 	}

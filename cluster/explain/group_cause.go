@@ -48,8 +48,9 @@ func (g *Group) findCauses() {
 		p := &g.Partitions[i]
 		r := g.readers[p.Member]
 		// A partition without commits may belong to a member that is behind in other partitions. This member has probably not
-		// begun to read the partition. So the partition gets the same cause as the member's other partitions.
-		if p.Cause == lagOfReader || p.Cause == wire.LagNeverCommitted && r.verdict != wire.NoLag {
+		// begun to read the partition. So the partition gets the same cause as the member's other partitions, unless
+		// that cause concerns a single partition.
+		if p.Cause == lagOfReader || p.Cause == wire.LagNeverCommitted && r.verdict != wire.NoLag && r.verdict != wire.LagBusyPartition {
 			p.Cause = r.verdict
 		}
 	}

@@ -15,10 +15,7 @@ func Progress(group *wire.GroupDescription, committed []wire.FetchedOffset) []wi
 	at := func(topic string, partition int32) *wire.PartitionProgress {
 		name := wire.TopicNamePartition{Topic: topic, Partition: partition}
 		if found[name] == nil {
-			found[name] = &wire.PartitionProgress{
-				Topic: topic, Partition: partition, Offset: wire.NoOffset, LogStart: wire.NoOffset, End: wire.NoOffset, Stable: wire.NoOffset,
-				Lag: -1, Behind: -1, Arrives: -1,
-			}
+			found[name] = unmeasured(topic, partition)
 		}
 		return found[name]
 	}
@@ -44,10 +41,22 @@ func Progress(group *wire.GroupDescription, committed []wire.FetchedOffset) []wi
 	for _, p := range found {
 		partitions = append(partitions, *p)
 	}
+	SortProgress(partitions)
+	return partitions
+}
+
+func unmeasured(topic string, partition int32) *wire.PartitionProgress {
+	return &wire.PartitionProgress{
+		Topic: topic, Partition: partition, Offset: wire.NoOffset, LogStart: wire.NoOffset, End: wire.NoOffset, Stable: wire.NoOffset,
+		Lag: -1, Behind: -1, Arrives: -1,
+	}
+}
+
+// SortProgress sorts partitions by topic and number.
+func SortProgress(partitions []wire.PartitionProgress) {
 	slices.SortFunc(partitions, func(a, b wire.PartitionProgress) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return partitions
 }
 
 // Measure sets the log start, the log end and the lag of a partition. The parameter "next" describes the first record that the group

@@ -63,7 +63,8 @@ func (p *page) kafkaExporter(d *data) {
 		func(i int) (string, float64, bool) {
 			return labels("consumergroup", topics[i].group, "topic", topics[i].topic), topics[i].committed, true
 		})
-	p.each(len(topics), "kafka_consumergroup_lag_sum", gauge, "Records of the topic that the group has not committed.",
+	p.each(len(topics), "kafka_consumergroup_lag_sum", gauge,
+		"Records of the topic that the group has not committed. Partitions without a committed offset are not counted.",
 		func(i int) (string, float64, bool) {
 			return labels("consumergroup", topics[i].group, "topic", topics[i].topic), topics[i].records, true
 		})

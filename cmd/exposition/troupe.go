@@ -120,7 +120,8 @@ func (p *page) disks(d *data) {
 // groupLag writes how far the groups are behind, by topic.
 func (p *page) groupLag(d *data) {
 	lags := d.lagByTopic()
-	p.each(len(lags), "troupe_group_lag_records", gauge, "Records of the topic that the group has not committed.",
+	p.each(len(lags), "troupe_group_lag_records", gauge,
+		"Records of the topic that the group has not committed. Partitions without a committed offset are not counted.",
 		func(i int) (string, float64, bool) {
 			return labels("group", lags[i].group, "topic", lags[i].topic), lags[i].records, lags[i].known
 		})

@@ -27,6 +27,8 @@ type groupJSON struct {
 	Coordinator int32                `json:"coordinator"`
 	Members     []groupMemberJSON    `json:"members"`
 	Partitions  []groupPartitionJSON `json:"partitions"`
+
+	uncounted string // sentence about the records that the lag leaves out, or ""
 }
 
 type groupMemberJSON struct {
@@ -91,7 +93,8 @@ the age of the oldest record that the group has not committed. Without a name, d
 
 As in Kafka's tool, the lag counts every offset up to the end, including records that were deleted before the group
 read them. Describe writes the number of these records to stderr. If the group has to wait for open transactions,
-describe lists these transactions on stderr, too.
+describe lists these transactions on stderr, too. A partition without a committed offset has no lag, and has a line
+only while a member owns it. "troupe explain group" counts the records of all such partitions.
 
 With --members it shows the members. A static member that has stopped is shown as away while the group keeps its
 partitions. With --state it shows the state of the group itself. In JSON, current_offset, lag and
@@ -134,6 +137,9 @@ func (v groupViews) print(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 		noteMembers(cmd.ErrOrStderr(), &groups[i])
 		noteDeleted(cmd.ErrOrStderr(), &groups[i])
+		if g := &groups[i]; g.uncounted != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "group %s: %s\n", printable(g.Group), printable(g.uncounted))
+		}
 		noteWaits(cmd.ErrOrStderr(), &groups[i])
 		if err := v.printGroup(cmd, &groups[i]); err != nil {
 			return err
@@ -172,6 +178,7 @@ func describeGroup(ctx context.Context, c *client.Client, name string) (*groupJS
 	if err := addLag(ctx, c, partitions); err != nil {
 		return nil, err
 	}
+	group.uncounted = rules.Uncounted(partitions)
 	for i := range partitions {
 		group.Partitions = append(group.Partitions, newGroupPartitionJSON(&partitions[i]))
 	}

@@ -29,3 +29,14 @@ func TestGroupDescribeCountsDeletedRecordsInLag(t *testing.T) {
 		t.Errorf("stderr = %q, want a note about the 4 deleted records", got.err)
 	}
 }
+
+func TestExplainGroupNamesRecordsThatLagDoesNotCount(t *testing.T) {
+	bootstrap := "--bootstrap=" + startBroker(t, t.TempDir()).ready["kafka"]
+	must(t, "", "topic", "create", "t", "--partitions=3", bootstrap)
+	must(t, "a\nb\n", "produce", "t", "--partition=1", bootstrap)
+	must(t, "", "group", "reset", "g", "--topic=t:0", "--to-offset=0", "--yes", bootstrap)
+	got := strings.Join(strings.Fields(must(t, "", "explain", "group", "g", bootstrap)), " ")
+	if want := "no known lag. The lag does not count 2 records in t/1, where"; !strings.Contains(got, want) {
+		t.Errorf("explain group = %q, want %q", got, want)
+	}
+}

@@ -93,6 +93,7 @@ func newTop(std streams) *cobra.Command {
 		Long: `Top shows what the cluster does: its health, the traffic and the disks of its brokers, the busiest topics, and the
 groups with the largest lag. At a terminal, it updates the numbers every two seconds until you press q or Ctrl-C.
 Without a terminal, or with --json, it writes the numbers once. Rates are per second, over the last five seconds.
+The lag does not count partitions in which the group has committed no offset; "troupe explain group" names them.
 
 The console of every broker shows the same numbers in a browser, with charts of the last hour.`,
 		Example: "  troupe top\n  troupe top --json | jq '.groups[] | select(.lag_seconds > 60)'",
