@@ -153,7 +153,7 @@ func (h *health) warnings() []string {
 // checkController checks that the cluster has a controller.
 func (h *health) checkController(q *wire.Quorum) {
 	if q.Leader == wire.NoBroker || len(q.Voters) == 0 {
-		h.Healthy = false
+		h.Healthy, h.MayLose, h.limited = false, 0, true
 		h.add(becauseOfBrokers,
 			"no controller can be reached: start the brokers that vote on the metadata log; "+
 				"if most of them are lost, see troupe cluster recover --help")
