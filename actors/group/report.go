@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/cluster/group"
-	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -39,7 +38,7 @@ func (r *groupReports) of(g *group.Group) wire.GroupReport {
 func (g *Groups) Reports(ctx context.Context) (reports []wire.GroupReport, leftOut int) {
 	var awake []*groupRun
 	collected := &groupReports{}
-	limit := int(g.sys.Image.Load().Number(metadata.KeyLagMaxGroups))
+	limit := int(g.sys.Image.Load().Number("group.lag.max.groups"))
 	collected.offsets.Store(reportedOffsets(limit))
 	type sleeping struct {
 		shard  *groupShard

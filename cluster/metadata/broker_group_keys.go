@@ -9,10 +9,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// KeyLagMaxGroups is the broker key that limits the groups in a report. Its upper bound keeps a report small enough for
-// one message between brokers.
-const KeyLagMaxGroups = "group.lag.max.groups"
-
 // brokerGroupKeys are the broker keys that concern consumer groups.
 var brokerGroupKeys = []ConfigKey{
 	{
@@ -86,7 +82,8 @@ var brokerGroupKeys = []ConfigKey{
 		Doc: "How long a streams protocol group waits for more members after the first one, before it assigns tasks, in milliseconds.",
 	},
 	{
-		Name: KeyLagMaxGroups, Type: wire.TypeInt, Default: strconv.Itoa(wire.MaxReportedGroups), validate: between(1, 20_000), Update: PerBroker,
+		// The upper bound exists because the report about all these groups is one message between brokers.
+		Name: "group.lag.max.groups", Type: wire.TypeInt, Default: strconv.Itoa(wire.MaxReportedGroups), validate: between(1, 20_000), Update: PerBroker,
 		Doc: "The largest number of its groups whose lag a broker measures for the metrics, the console and troupe top; up to 20000. " +
 			"The metric troupe_groups_without_lag counts the others.",
 	},
