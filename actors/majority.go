@@ -2,7 +2,6 @@ package actors
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/system"
@@ -13,37 +12,23 @@ import (
 // majority has resigned.
 const majorityTime = 2500 * time.Millisecond
 
-// confirmedCluster is like Cluster, but names no controller that has lost most voters and has not noticed that yet.
-//
-// Voters whose processes have ended have no links. Voters that hang or have lost their power still have links, so
-// confirmedCluster waits until they answer or raft has decided. A slow answer alone never counts as a failure.
+// confirmedCluster is like Cluster, but names no controller that has lost most voters and has not noticed that yet. It waits
+// until most voters have answered, or the controller has resigned. Only raft decides, so a slow answer is never a failure.
 func (b *Broker) confirmedCluster(ctx context.Context) wire.ClusterDescription {
-	q := b.Quorum()
-	if q.Leader == wire.NoBroker || len(q.Voters) < 2 || q.Changing || b.sys.Peers == nil || b.majorityAnswers(ctx, q.Voters) {
-		return b.Cluster()
-	}
-	described, linked, lost := b.Cluster(), append(b.sys.Peers.IDs(), b.cfg.ID), 0
-	for _, v := range q.Voters {
-		if v.Broker != wire.NoBroker && !slices.Contains(linked, v.Broker) {
-			lost++
-		}
-	}
-	if 2*lost < len(q.Voters) {
-		return described
-	}
-	described.Quorum.Leader = wire.NoBroker
-	for i := range described.Brokers {
-		if one := &described.Brokers[i]; one.Standing.Serves() && !slices.Contains(linked, one.ID) {
-			one.Standing = wire.BrokerUnreachable
-		}
-	}
-	return described
-}
-
-// majorityAnswers reports whether most voters answer a request within majorityTime. It does not wait for the other voters.
-func (b *Broker) majorityAnswers(ctx context.Context, voters []wire.QuorumMember) bool {
 	ctx, cancel := context.WithTimeout(ctx, majorityTime)
 	defer cancel()
+	for b.sys.Peers != nil {
+		q := b.Quorum()
+		resigned := q.Leader == wire.NoBroker && b.sys.Image.Load().Controller() == wire.NoBroker
+		if resigned || len(q.Voters) < 2 || b.majorityAnswers(ctx, q.Voters) || !b.sys.Pause(ctx, quorumLookInterval) {
+			break
+		}
+	}
+	return b.Cluster()
+}
+
+// majorityAnswers reports whether most voters answer a request. It does not wait for the other voters.
+func (b *Broker) majorityAnswers(ctx context.Context, voters []wire.QuorumMember) bool {
 	answers := make(chan bool, len(voters))
 	for _, v := range voters {
 		incarnation, linked := b.sys.Peers.Incarnation(v.Broker)

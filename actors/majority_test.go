@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 func (cl *cluster) awaitRedundant() {
@@ -18,17 +19,22 @@ func (cl *cluster) awaitRedundant() {
 }
 
 func TestFirstHealthAfterLossOfMostVotersIsNotHealthy(t *testing.T) {
+	slow.Test(t)
 	for name, fail := range map[string]func(*cluster, ...wire.BrokerID){
 		"killed": (*cluster).killAtOnce,
 		"silent": func(cl *cluster, _ ...wire.BrokerID) { cl.net.lose(func(wire.BrokerID, any) bool { return true }) },
 	} {
-		for _, asked := range []wire.BrokerID{1, 2} { // the controller, and another voter
+		for _, asked := range []wire.BrokerID{1, 2, 4} { // the controller, another voter, and no voter
 			t.Run(fmt.Sprint(name, ", broker ", asked), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					cl := startCluster(t, 3)
 					defer cl.end()
 					cl.awaitRedundant()
-					fail(cl, 3-asked, 3)
+					if asked == 4 {
+						cl.add(4)
+						cl.awaitReady()
+					}
+					fail(cl, max(3-asked, 1), 3)
 					defer cl.net.lose(nil)
 					h := cl.members[asked].ClusterHealth(t.Context())
 					if h.Healthy || h.MayLose != 0 || !strings.HasPrefix(h.Reasons[0], "no controller can be reached") {
