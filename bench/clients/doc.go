@@ -17,6 +17,7 @@
 //	kcat       a program of its own
 //	java/      the command line tools of Apache Kafka, and an application with Kafka Streams
 //	connect/   Kafka Connect and MirrorMaker 2
+//	python/    the serializers of confluent-kafka, against troupe consume and troupe produce
 //
 // The package console opens the web console of the brokers in a browser. The package monitoring reads the metrics of the brokers with
 // Prometheus.

@@ -146,17 +146,23 @@ func openGo(name string) func(*testing.T, string) client {
 	}
 }
 
+// findPython returns the interpreter of the environment with the Python clients.
+func findPython(t *testing.T, name string) string {
+	t.Helper()
+	python, err := filepath.Abs("../../.ci/cache/venv/bin/python")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(python); err != nil {
+		missing(t, "the Python environment with %s does not exist", name)
+	}
+	return python
+}
+
 func openPython(name string) func(*testing.T, string) client {
 	return func(t *testing.T, bootstrap string) client {
 		t.Helper()
-		python, err := filepath.Abs("../../.ci/cache/venv/bin/python")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := os.Stat(python); err != nil {
-			missing(t, "the Python environment with %s does not exist", name)
-		}
-		return openDriver(t, exec.Command(python, filepath.Join("python", name+"_driver.py"), bootstrap))
+		return openDriver(t, exec.Command(findPython(t, name), filepath.Join("python", name+"_driver.py"), bootstrap))
 	}
 }
 

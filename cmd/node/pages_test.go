@@ -41,7 +41,7 @@ func TestKafkaPageListsTestedVersions(t *testing.T) {
 	}
 	for _, pinned := range []struct{ program, file, pattern string }{
 		{"franz-go", "go.mod", `twmb/franz-go v(\S+)`},
-		{"librdkafka", "bench/clients/python/requirements.txt", `confluent-kafka==(\S+)`},
+		{"librdkafka", "bench/clients/python/requirements.txt", `confluent-kafka\S*==(\S+)`},
 		{"sarama", "bench/clients/gomod/go.mod", `IBM/sarama v(\S+)`},
 		{"kafka-go", "bench/clients/gomod/go.mod", `segmentio/kafka-go v(\S+)`},
 		{"kafkajs", "bench/clients/kafkajs/package.json", `"kafkajs": "([^"]+)"`},
