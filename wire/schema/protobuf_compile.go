@@ -66,7 +66,7 @@ func protoSource(name, text string) (protocompile.SearchResult, error) {
 		return protocompile.SearchResult{Source: strings.NewReader(text)}, checkProtoText(text)
 	}
 	descriptor.Name, descriptor.Service = &name, nil
-	return protocompile.SearchResult{Proto: &descriptor}, checkProtoNames(descriptor.MessageType, len(descriptor.GetPackage()))
+	return protocompile.SearchResult{Proto: &descriptor}, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
 }
 
 // checkProtoText bounds the nesting and the qualified names before the compiler recurses into them.
@@ -97,12 +97,30 @@ func checkProtoText(text string) error {
 	return nil
 }
 
-func checkProtoNames(messages []*descriptorpb.DescriptorProto, length int) error {
+// jsonName returns the name that a field has in JSON by default: order_id becomes orderId.
+func jsonName(field string) string {
+	words := strings.Split(field, "_")
+	for i, word := range words {
+		if i > 0 && word != "" {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
+}
+
+// prepareMessages bounds the qualified names in a descriptor. It also adds the JSON names, which Python leaves out and
+// the compiler needs.
+func prepareMessages(messages []*descriptorpb.DescriptorProto, length int) error {
 	if length > maxNameBytes {
 		return errLongNames
 	}
 	for _, message := range messages {
-		if err := checkProtoNames(message.NestedType, length+levelBytes+len(message.GetName())); err != nil {
+		for _, field := range message.Field {
+			if field.JsonName == nil {
+				field.JsonName = new(jsonName(field.GetName()))
+			}
+		}
+		if err := prepareMessages(message.NestedType, length+levelBytes+len(message.GetName())); err != nil {
 			return err
 		}
 	}

@@ -74,7 +74,13 @@ func TestProtobufAgreesWithLibrary(t *testing.T) {
 }
 
 func TestProtobufAcceptsDescriptorInBase64(t *testing.T) {
-	descriptor, err := proto.Marshal(protodesc.ToFileDescriptorProto(mustParse(t, "a.proto", protoAll).codec.(*protoMessage).set.root))
+	file := protodesc.ToFileDescriptorProto(mustParse(t, "a.proto", protoAll).codec.(*protoMessage).set.root)
+	for _, message := range append(file.MessageType, file.MessageType[0].NestedType...) {
+		for _, field := range message.Field {
+			field.JsonName = nil // as Python writes it
+		}
+	}
+	descriptor, err := proto.Marshal(file)
 	if err != nil {
 		t.Fatal(err)
 	}

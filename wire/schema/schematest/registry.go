@@ -3,6 +3,7 @@ package schematest
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -27,7 +28,29 @@ func New(t testing.TB, options ...srfake.Option) *Registry {
 		r.requests.Add(1)
 		return false
 	})
+	r.Intercept(r.register)
 	return r
+}
+
+// register answers a registration with the whole version. The fake leaves out the GUID, which serializers put in headers.
+func (r *Registry) register(w http.ResponseWriter, request *http.Request) bool {
+	subject, ok := strings.CutSuffix(strings.TrimPrefix(request.URL.Path, "/subjects/"), "/versions")
+	if !ok || request.Method != http.MethodPost {
+		return false
+	}
+	var schema sr.Schema
+	var version int
+	err := json.NewDecoder(request.Body).Decode(&schema)
+	if err == nil {
+		_, version, err = r.RegisterSchema(subject, schema)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		return true
+	}
+	registered, _ := r.GetSchema(subject, version)
+	_ = json.NewEncoder(w).Encode(registered) // the client notices a broken connection
+	return true
 }
 
 // Add registers the next version of a subject, and returns its id. The kind is "avro", "protobuf" or "json".
