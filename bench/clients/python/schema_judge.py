@@ -5,6 +5,7 @@ Usage: schema_judge.py write|check BOOTSTRAP REGISTRY PREFIX
 Each topic PREFIX-FORMAT-PLACE gets one record from "write". "check" expects two more there with the same content.
 """
 
+import functools
 import json
 import sys
 from datetime import date, datetime, timezone
@@ -78,11 +79,16 @@ def avro_case(registry: SchemaRegistryClient, conf: dict[str, Any]) -> Case:
     return value, AvroSerializer(registry, schema, conf=conf), AvroDeserializer(registry, conf=NAMING)
 
 
-def protobuf_case(registry: SchemaRegistryClient, conf: dict[str, Any]) -> Case:
+@functools.cache
+def order_class() -> Any:
     pool = descriptor_pool.Default()
     for text in PROTO_FILES:
         pool.Add(text_format.Parse(text, descriptor_pb2.FileDescriptorProto()))
-    order = message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.Events.Order"))
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName("shop.Events.Order"))
+
+
+def protobuf_case(registry: SchemaRegistryClient, conf: dict[str, Any]) -> Case:
+    order = order_class()
     value = order(
         order_id=2**53 + 1,
         customer=CUSTOMER,
