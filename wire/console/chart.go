@@ -42,10 +42,10 @@ var spans = []span{
 	{"1 hour ago", wire.MaxSamples, 4},
 }
 
-// spanOf returns the shortest span that covers some samples.
-func spanOf(samples []point) span {
+// spanOf returns the shortest span that covers a curve.
+func spanOf(c curve) span {
 	for _, s := range spans {
-		if len(samples) == 0 || samples[len(samples)-1].at-samples[0].at < int64(s.samples) {
+		if len(c.points) == 0 || c.now-c.points[0].at < int64(s.samples) {
 			return s
 		}
 	}
@@ -62,26 +62,41 @@ type series struct {
 type curve struct {
 	name   string
 	points []point
+	now    int64 // interval at the right edge; without a point there, the present value is unknown
 }
 
 // point is a value with the number of its interval: see wire.Sample.
 type point struct{ at, value int64 }
 
-// newChart returns a chart of a history. It calls format to turn a value into text.
-func newChart(title, note string, history []wire.Sample, format func(int64) string, lines ...series) chart {
+// unit says how a chart labels its values.
+type unit struct {
+	format      func(int64) string
+	least, base int64 // the upper edge is a multiple of least * base^n, so that the labels are round
+}
+
+var (
+	inNumbers          = unit{grouped, 10, 10}
+	inNumbersPerSecond = unit{rate, 10, 10}
+	inBytesPerSecond   = unit{volume, 2 * int64(wire.SampleTime/time.Second), 8}
+	inNanoseconds      = unit{nanoseconds, int64(10 * time.Microsecond), 10}
+)
+
+// newChart returns a chart of a history.
+func newChart(title, note string, history []wire.Sample, in unit, lines ...series) chart {
 	curves := make([]curve, len(lines))
 	for i, l := range lines {
 		curves[i].name = l.name
 		for j := range history {
 			curves[i].points = append(curves[i].points, point{history[j].Interval, l.value(&history[j])})
+			curves[i].now = history[j].Interval
 		}
 	}
-	return drawChart(title, note, format, scaleOf, curves...)
+	return drawChart(title, note, in, scaleOf, curves...)
 }
 
 // drawChart returns a chart of curves that cover the same time. The function scale is scaleOf or wholeScale.
-func drawChart(title, note string, format func(int64) string, scale func([][]int64) (top, peak int64), curves ...curve) chart {
-	over := spanOf(curves[0].points)
+func drawChart(title, note string, in unit, scale func([][]int64) (top, peak int64), curves ...curve) chart {
+	over := spanOf(curves[0])
 	c := chart{Title: title, Note: note, Since: over.name, Width: over.samples / over.step, Lines: make([]line, len(curves))}
 	means, values := make([][]point, len(curves)), make([][]int64, len(curves))
 	for i, l := range curves {
@@ -91,30 +106,26 @@ func drawChart(title, note string, format func(int64) string, scale func([][]int
 		}
 	}
 	top, peak := scale(values)
-	top = roundUp(top, format)
-	if c.Scale = [3]string{format(top), format(top / 2), "0"}; peak > top {
-		c.Peak = format(peak)
+	top = in.roundUp(top)
+	if c.Scale = [3]string{in.format(top), in.format(top / 2), "0"}; peak > top {
+		c.Peak = in.format(peak)
 	}
 	for i, l := range curves {
-		var now int64
-		if len(l.points) > 0 {
-			now = l.points[len(l.points)-1].value
+		c.Lines[i] = line{Name: l.name, Now: "–", Path: pathOf(means[i], over, l.now, top)}
+		if last := len(l.points) - 1; last >= 0 && l.points[last].at == l.now {
+			c.Lines[i].Now = in.format(l.points[last].value)
 		}
-		c.Lines[i] = line{Name: l.name, Now: format(now), Path: pathOf(means[i], over, top)}
 	}
 	return c
 }
 
-// roundUp returns a round value for the upper edge of a chart. The value is so large that its half is not shown as 0.
-func roundUp(top int64, format func(int64) string) int64 {
-	for power := int64(10); power < 1e18; power *= 10 {
-		for _, digit := range []int64{1, 2, 3, 4, 6, 8} {
-			if round := digit * power; round >= top && format(round/2) != format(0) {
-				return round
-			}
-		}
+// roundUp returns a round value for the upper edge of a chart.
+func (u unit) roundUp(top int64) int64 {
+	step := u.least
+	for top/step >= u.base {
+		step *= u.base
 	}
-	return top
+	return (top + step - 1) / step * step
 }
 
 // wholeScale is like scaleOf, but keeps short peaks within the chart.
@@ -161,8 +172,8 @@ func meansOf(samples []point, step int64) (means []point) {
 // maxGap is the largest number of intervals between two points that a line connects.
 const maxGap = int64(45 * time.Second / wire.SampleTime)
 
-// pathOf returns the SVG path of a line through the points. The last point is at the right edge of the chart.
-func pathOf(points []point, over span, top int64) string {
+// pathOf returns the SVG path of a line through the points. The interval "now" is at the right edge of the chart.
+func pathOf(points []point, over span, now, top int64) string {
 	path := make([]byte, 0, 8*len(points)+8)
 	begins := func(i int) bool { return i == 0 || i == len(points) || points[i].at-points[i-1].at > maxGap }
 	for i, p := range points {
@@ -170,9 +181,8 @@ func pathOf(points []point, over span, top int64) string {
 		if begins(i) {
 			command = 'M'
 		}
-		age := points[len(points)-1].at - p.at
 		path = append(path, command)
-		path = strconv.AppendInt(path, max(int64(over.samples)-age, 0)/int64(over.step), 10)
+		path = strconv.AppendInt(path, max(int64(over.samples/over.step)-(now-p.at)/int64(over.step), 0), 10)
 		path = append(path, ' ')
 		path = strconv.AppendInt(path, chartHeight-int64(float64(min(p.value, top))*chartHeight/float64(top)), 10)
 		if begins(i) && begins(i+1) {

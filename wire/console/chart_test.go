@@ -34,19 +34,22 @@ func TestTopicsAndGroupsHaveChartsWithScale(t *testing.T) {
 	broker.group.Group.Group, broker.group.Partitions = "billing", []wire.PartitionProgress{{Topic: "orders", Lag: 100}}
 	broker.trends = map[wire.TrendRequest]wire.Trend{
 		{Topic: "orders"}: {
-			History: []wire.Sample{{Interval: 998}, {Interval: 999, Traffic: wire.Traffic{RecordsIn: 950}}},
+			History: []wire.Sample{{Interval: 998}, {Interval: 999, Traffic: wire.Traffic{RecordsIn: 950, BytesIn: 2_500_000}}},
 			Missing: []wire.MissingReport{{Broker: 3, Reason: "it is fenced"}},
 		},
 		{Group: "billing"}: {Lags: []wire.LagSample{{Interval: 1, Lag: 9999}, {Interval: 950}, {Interval: 953, Lag: 400}, {Interval: 997, Lag: 200}}},
 	}
 	serveOn(t, listener, broker, config)
 	for path, want := range map[string][]string{
-		"/topics/orders": {"<span>200</span><span>100</span><span>0</span>", `d="M59 100L60 5"`, "broker 3 may be missing above: it is fenced"},
+		"/topics/orders": {"<span>200</span><span>100</span><span>0</span>", "<span>512", `d="M59 100L60 5"`, "broker 3 may be missing above: it is fenced"},
 		// The line has a gap where the lag is unknown.
 		"/groups/show?group=billing": {"<span>400</span><span>200</span><span>0</span>", `d="M10 100L13 0M57 50L60 75"`},
-		"/":                          {"<span>2\u00a0µs</span><span>1\u00a0µs</span><span>0</span>"},
+		"/":                          {"<span>10\u00a0µs</span><span>5\u00a0µs</span><span>0</span>"},
 	} {
 		_, _, body := get(t, request(t, http.MethodGet, "http://"+listener.Addr().String()+path))
 		wantTexts(t, path, body, want...)
 	}
+	broker.group.Partitions[0].Err = wire.LeaderNotAvailable
+	_, _, body := get(t, request(t, http.MethodGet, "http://"+listener.Addr().String()+"/groups/show?group=billing"))
+	wantTexts(t, "group with an offline partition", body, `d="M10 100L13 0M57 50h-1"`, "now <strong>–</strong>")
 }

@@ -151,7 +151,7 @@ func (c *Console) group(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page.fill(r, progress, c.config.Now())
-	page.Trend = c.groupTrend(r, wire.GroupID(name), page.Lag)
+	page.Trend = c.groupTrend(r, &page)
 	c.render(w, http.StatusOK, "group.html", page)
 }
 

@@ -108,18 +108,18 @@ func sentence(text string) string {
 
 func trafficCharts(history []wire.Sample) []chart {
 	return []chart{
-		newChart("Records per second", "without replication between brokers", history, rate,
+		newChart("Records per second", "without replication between brokers", history, inNumbersPerSecond,
 			series{"in", func(s *wire.Sample) int64 { return s.RecordsIn }}, series{"out", func(s *wire.Sample) int64 { return s.RecordsOut }}),
-		newChart("Bytes per second", "of record batches, as producers have compressed them; without replication between brokers", history, volume,
+		newChart("Bytes per second", "of record batches, as producers have compressed them; without replication between brokers", history, inBytesPerSecond,
 			series{"in", func(s *wire.Sample) int64 { return s.BytesIn }}, series{"out", func(s *wire.Sample) int64 { return s.BytesOut }}),
 	}
 }
 
 func charts(history []wire.Sample) []chart {
 	return append(trafficCharts(history),
-		newChart("Produce latency", "from the arrival of a request to its answer, at the slowest broker", history, nanoseconds,
+		newChart("Produce latency", "from the arrival of a request to its answer, at the slowest broker", history, inNanoseconds,
 			series{"median", func(s *wire.Sample) int64 { return int64(s.Typical) }}, series{"p99", func(s *wire.Sample) int64 { return int64(s.Slow) }}),
-		newChart("Connections", "of clients, at all brokers", history, grouped,
+		newChart("Connections", "of clients, at all brokers", history, inNumbers,
 			series{"open", func(s *wire.Sample) int64 { return int64(s.Connections) }}),
 	)
 }
