@@ -3,9 +3,11 @@ package console
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/access"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -52,4 +54,21 @@ func TestTopicsAndGroupsHaveChartsWithScale(t *testing.T) {
 	broker.group.Partitions[0].Err = wire.LeaderNotAvailable
 	_, _, body := get(t, request(t, http.MethodGet, "http://"+listener.Addr().String()+"/groups/show?group=billing"))
 	wantTexts(t, "group with an offline partition", body, `d="M10 100L13 0M57 50h-1"`, "now <strong>–</strong>")
+}
+
+func TestLagChartNeedsPermissionForTopicsOfGroup(t *testing.T) {
+	s := newSecured(t, false, nil)
+	s.broker.group.Group.Group = "billing"
+	policy := s.view.access.(*access.Policy)
+	policy.Rules = policy.Rules.With(wire.ACL{
+		Resource: wire.ResourceGroup, Name: "billing", Pattern: wire.PatternLiteral, Principal: "User:viewer", Host: "*",
+		Operation: wire.OperationDescribe, Permission: wire.PermissionAllow,
+	})
+	for user, want := range map[string]bool{"admin": true, "viewer": false} {
+		r := request(t, http.MethodGet, s.url+"/groups/show?group=billing")
+		r.SetBasicAuth(user, user)
+		if status, _, body := get(t, r); status != http.StatusOK || strings.Contains(body, "Lag in records") != want {
+			t.Errorf("page of the group for %s = %d, want 200 and chart = %t in\n%s", user, status, want, body)
+		}
+	}
 }
