@@ -59,7 +59,8 @@ func (c *Console) overview(w http.ResponseWriter, r *http.Request) {
 		page.Brokers, page.Troubled = c.brokerRows(report), c.troubled(r, report)
 		page.Health.Alert = diskAlert(page.Brokers)
 		page.Backups = noteBackups(c.source.Backups(), len(report.Topics), c.config.Now())
-		if page.Health.Class == "good" && (len(page.Late)+len(page.Waiting)+len(page.Health.Warnings) > 0 || page.Health.Alert != nil || page.Backups.Problem != "") {
+		remarks := len(page.Late) + len(page.Waiting) + len(page.Health.Warnings)
+		if page.Health.Class == "good" && (remarks > 0 || page.Health.Alert != nil || page.Backups.Problem != "") {
 			page.Health.Class = "note"
 		}
 		page.Fullest, page.Events = fullestDisk(page.Brokers), c.eventRows(r, report, shownEvents)

@@ -96,7 +96,8 @@ func (d *download) prepare(c *Console, r *http.Request) ([]wire.BrowseRange, err
 }
 
 func rangeError(r wire.BrowseRange, err error) error {
-	return wire.Errorf(wire.Code(err), "partition %d cannot be read from offset %d on: %s", r.Partition, max(r.From, 0), cmp.Or(wire.Sentence(err), err.Error()))
+	return wire.Errorf(wire.Code(err), "partition %d cannot be read from offset %d on: %s",
+		r.Partition, max(r.From, 0), cmp.Or(wire.Sentence(err), err.Error()))
 }
 
 func (d *download) run(r *http.Request, ranges []wire.BrowseRange) error {
