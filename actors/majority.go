@@ -37,8 +37,8 @@ func (b *Broker) majorityAnswers(ctx context.Context, voters []wire.QuorumMember
 			continue
 		}
 		to := system.Peer{Broker: v.Broker, Incarnation: incarnation}
-		// Every image has reached index 0, so the voter answers at once.
-		b.sys.Forwards.AskNow(to, wire.KindAwaitImage, &wire.AwaitImage{}, new(wire.Empty), func(err error) { answers <- err == nil })
+		// All versions know this request, and it does not wait behind records on the bulk link.
+		b.sys.Forwards.AskNow(to, wire.KindListOffsets, &wire.ListOffsetsRequest{}, new(wire.ListOffsetsReply), func(err error) { answers <- err == nil })
 	}
 	missing := len(voters)/2 + 1
 	for left := len(voters); missing > 0 && missing <= left; left-- {

@@ -51,6 +51,10 @@ func TestClusterStaysHealthyIfVotersAnswerOnlyRaft(t *testing.T) {
 		cl := startCluster(t, 3)
 		defer cl.end()
 		cl.awaitRedundant()
+		cl.net.lose(func(_ wire.BrokerID, m any) bool { // voters of older versions do not know these requests
+			f, is := m.(*wire.Forward)
+			return is && f.Request >= wire.KindAwaitImage
+		})
 		began := time.Now()
 		if h := cl.members[2].ClusterHealth(t.Context()); !h.Healthy || time.Since(began) >= majorityTime {
 			t.Errorf("health = %+v after a virtual %s, want healthy at once", h, time.Since(began))
