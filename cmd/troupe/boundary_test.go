@@ -111,3 +111,47 @@ func TestTrimDeletesOnlyBelowOffsetOrTime(t *testing.T) {
 	}
 	checkValues(t, bootstrap, "", "")
 }
+
+func TestTrimKeepsRecordsThatOpenTransactionHidesFromExport(t *testing.T) {
+	slow.Test(t)
+	bootstrap := brokerWithTopic(t)
+	c, err := connect(t.Context(), strings.TrimPrefix(bootstrap, "--bootstrap="))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	producer, err := c.NewTransactionalProducer("p")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	must(t, "a", "produce", "t", bootstrap)
+	err = producer.Transact(t.Context(), func(txn *client.Transaction) error {
+		if err := txn.Produce(t.Context(), client.Record{Topic: "t", Value: []byte("b")}); err != nil {
+			return err
+		}
+		must(t, "", "consume", "t", "--offset=1", "--max-messages=1", "--read-uncommitted", bootstrap) // waits for b
+		must(t, "c", "produce", "t", bootstrap)
+		checkValues(t, bootstrap, "", "a")
+		checkStderr(t, inProcess(t, "", "topic", "trim", "t", "--before=end", "--yes", bootstrap), exitDone, "t/0 keeps its records from offset 1 on")
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkValues(t, bootstrap, "--read-uncommitted", "bc")
+}
+
+func TestTrimDeletesTieredRecords(t *testing.T) {
+	slow.Test(t)
+	b := embeddedBed(t, 1, map[string]string{"remote.storage.url": "file://" + t.TempDir(), "remote.log.manager.task.interval.ms": "50"})
+	b.must("", "topic", "create", "t", "--config=retention.ms=-1")
+	b.must(`{"timestamp_ms":1,"value":"a"} {"timestamp_ms":2,"value":"b"} {"timestamp_ms":3,"value":"c"}`, "produce", "t", "--json")
+	b.must("", "topic", "alter", "t", "--config=remote.storage.enable=true", "--config=local.retention.ms=1")
+	b.awaitOutput(`"local_start_offset": 3,`, "topic", "describe", "--json")
+	for i, before := range []string{"@2", "2", "end"} {
+		checkValues(t, b.bootstrap, "--until="+before, "abc"[i:i+1])
+		b.expect(exitDone, "deleted 1 record of t", "", "", "topic", "trim", "t", "--before="+before, "--yes")
+		checkValues(t, b.bootstrap, "", "abc"[i+1:])
+	}
+}

@@ -145,9 +145,10 @@ func (r *renderer) matches(rec *client.Record, value *jsonl.Part) bool {
 		cause := "the value is not JSON"
 		if _, _, named := schema.Identify(schema.Value, value.Bytes, r.headers); named {
 			cause += "; it names a schema, so give --schema-registry or --value-schema"
+			value.Error = cause
 		}
 		r.report(rec, cause)
-		return false
+		return value.Error != "" && r.keepsUndecodable
 	}
 	document := partText(value)
 	r.compared++

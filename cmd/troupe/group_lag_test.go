@@ -1,10 +1,13 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire/client"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 // As in Kafka's tool, the lag includes deleted records, although the group can never read them.
@@ -39,4 +42,26 @@ func TestExplainGroupNamesRecordsThatLagDoesNotCount(t *testing.T) {
 	if want := "no known lag. The lag does not count 2 records in t/1, where"; !strings.Contains(got, want) {
 		t.Errorf("explain group = %q, want %q", got, want)
 	}
+}
+
+func TestGroupDescribeNotesRecordsThatLagDoesNotCount(t *testing.T) {
+	slow.Test(t)
+	bootstrap := brokerWithTimes(t)
+	must(t, "", "group", "reset", "g", "--topic=t:0", "--to-offset=0", "--yes", bootstrap)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	c, err := connect(ctx, strings.TrimPrefix(bootstrap, "--bootstrap="))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	member, err := c.NewGroupConsumer("g", client.Topics("t"), client.ManualCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	if _, err := member.Poll(ctx); err != nil {
+		t.Fatal(err)
+	}
+	checkStderr(t, inProcess(t, "", "group", "describe", "g", bootstrap), exitDone, "group g: The lag does not count 3 records in t/1, where")
 }

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +13,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/jsonl"
-	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // produceFlags are the flags of troupe produce.
@@ -120,6 +116,7 @@ func (f *produceFlags) run(cmd *cobra.Command, std streams, topic string) error 
 		producer: producer,
 		input:    source,
 		template: client.Record{Topic: topic, Partition: f.partition, Key: f.fixedKey(), Headers: headers},
+		needsKey: exists && strings.Contains(valueOf(visibleSettings(cmd.Context(), c, topic), "cleanup.policy"), "compact"),
 		outcome:  "acknowledged",
 		first:    make(chan struct{}),
 	}
@@ -161,27 +158,6 @@ func (f *produceFlags) add(cmd *cobra.Command) {
 	completeFlag(cmd, "compression", "none", "gzip", "snappy", "lz4", "zstd")
 }
 
-// runAndReport produces the records, with progress and retry messages on stderr, and returns the error of the command. If the
-// topic did not exist before the command, runAndReport also reports its creation.
-func (p *production) runAndReport(ctx context.Context, std streams, c *client.Client, problems *problems, exists bool) error {
-	progressTo := std.err
-	if _, files := p.input.(*fileInput); !files && isTerminal(std.in) {
-		progressTo = io.Discard // progress would mix with the typed lines
-		_, _ = fmt.Fprintf(std.err, "type the records of %s, one on each line; end with Ctrl-D\n", printable(p.template.Topic))
-	}
-	problems.progress, problems.cause = p.pending, clusterProblem(c)
-	line, endWatch := startProgress(progressTo, p.progress), problems.watch()
-	endReport := func() {}
-	if !exists {
-		endReport = p.reportNewTopic(ctx, c, std.err)
-	}
-	err := p.run(ctx)
-	endReport()
-	endWatch()
-	line.end()
-	return p.finish(std.err, err)
-}
-
 // input returns the source of the records. A record that has more bytes than the maximum is an error.
 func (f *produceFlags) input(ctx context.Context, std streams, c *client.Client, topic string, maximum int, encoder *recordEncoder) (produceInput, error) {
 	in := std.in
@@ -192,7 +168,10 @@ func (f *produceFlags) input(ctx context.Context, std streams, c *client.Client,
 	case f.json:
 		exported := &jsonInput{documents: jsonl.NewSplitter(in, maximum), encoder: encoder}
 		exported.documents.Unwrap = true
-		return exported, exported.inspect(ctx, c, topic, f.keepPartitions, std.now)
+		if err := exported.inspect(ctx, c, topic, f.keepPartitions, std.now); err != nil || !f.keepPartitions {
+			return exported, err
+		}
+		return exported, exported.checkPartitions(ctx, std.in, topic, maximum)
 	case len(f.files) > 0:
 		return &fileInput{paths: f.files, stdin: std.in, maximum: maximum, encoder: encoder}, nil
 	case encoder.value.always && f.keySeparator == "" && !f.tombstones:
@@ -257,176 +236,4 @@ func parseHeaders(assignments []string) ([]client.Header, error) {
 		headers = append(headers, client.Header{Key: name, Value: []byte(value)})
 	}
 	return headers, nil
-}
-
-// production is one run of troupe produce. One goroutine reads records and passes them to the producer, whose callbacks
-// count the results.
-type production struct {
-	producer *client.Producer
-	input    produceInput
-	template client.Record
-	maximum  int    // max.message.bytes; 0 if readInput does not check it
-	outcome  string // meaning of a callback without an error: "acknowledged", or "sent" with --acks 0
-
-	first        chan struct{} // closed at the first acknowledgement
-	read         atomic.Int64  // number of records that were read
-	acknowledged atomic.Int64
-	bytes        atomic.Int64
-	mu           sync.Mutex
-	failed       int64
-	firstErr     error
-	stop         context.CancelCauseFunc
-}
-
-// run produces until the input ends, a record fails or ctx ends. Then it waits for the acknowledgements of the records that were
-// sent.
-func (p *production) run(ctx context.Context) error {
-	reading, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	p.stop = stop
-
-	// A read of stdin cannot be interrupted. If ctx ends during a read, the goroutine remains until the process ends.
-	read := make(chan error, 1)
-	go func() { read <- p.readInput(reading) }()
-	var err error
-	select {
-	case err = <-read:
-	case <-reading.Done():
-		err = context.Cause(reading)
-	}
-	return errors.Join(err, p.flush(ctx))
-}
-
-// reportNewTopic reports on stderr that the cluster has created the topic. So the user can notice a misspelt name. The report comes
-// after the first acknowledgement. The returned function waits for the report.
-func (p *production) reportNewTopic(ctx context.Context, c *client.Client, stderr io.Writer) (end func()) {
-	ended := make(chan struct{})
-	var reporting sync.WaitGroup
-	reporting.Go(func() {
-		select {
-		case <-p.first:
-		case <-ended:
-			return
-		}
-		short, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		count, err := partitionCount(short, c, p.template.Topic)
-		if err != nil {
-			return // only the report is missing: the records were produced
-		}
-		reportLine(stderr, fmt.Sprintf("created topic %s (%s)", p.template.Topic, plural(int64(count), "partition")))
-	})
-	return func() {
-		select {
-		case <-p.first:
-		default:
-			close(ended)
-		}
-		reporting.Wait()
-	}
-}
-
-func (p *production) progress() string {
-	return fmt.Sprintf("%s records, %s %s", grouped(p.acknowledged.Load()), megabytes(p.bytes.Load()), p.outcome)
-}
-
-// pending returns the number of acknowledged records, and whether other records still wait for an acknowledgement.
-func (p *production) pending() (done int64, more bool) {
-	done = p.acknowledged.Load()
-	return done, p.read.Load() > done
-}
-
-// flush waits until all records are acknowledged. After an interrupt it waits for stopTimeout at most.
-func (p *production) flush(ctx context.Context) error {
-	if ctx.Err() == nil {
-		err := p.producer.Flush(ctx)
-		if err == nil || ctx.Err() == nil {
-			return err
-		}
-	}
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-	defer cancel()
-	if p.producer.Flush(short) != nil {
-		return errFlushTimeout
-	}
-	return nil
-}
-
-var errFlushTimeout = fmt.Errorf("interrupted, and the last records were not acknowledged within %v: they may or may not be in the log", stopTimeout)
-
-// readInput passes records from the input to the producer until the input ends.
-func (p *production) readInput(ctx context.Context) error {
-	var r client.Record
-	done := p.done
-	for {
-		r = p.template
-		err := p.input.next(ctx, &r)
-		if errors.Is(err, errEndOfInput) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if p.maximum > 0 && batchBytes(&r) > p.maximum {
-			err = wire.Errorf(wire.MessageTooLarge, "the record needs %d bytes, and max.message.bytes is %d", batchBytes(&r), p.maximum)
-			return atLine(p.input.line(), err)
-		}
-		p.read.Add(1)
-		if err := p.producer.Produce(ctx, r, done); err != nil {
-			return err
-		}
-	}
-}
-
-// batchBytes returns the size of an uncompressed batch with only this record.
-func batchBytes(r *client.Record) int {
-	headers := make([]record.RecordHeader, 0, 4)
-	for _, header := range r.Headers {
-		headers = append(headers, record.RecordHeader(header))
-	}
-	return record.HeaderBytes + new(record.Builder).RecordBytes(0, r.Key, r.Value, headers)
-}
-
-// done counts an acknowledged or failed record. The first failure stops readInput: later records would probably fail
-// too, or would be in the topic without the failed record.
-func (p *production) done(r client.Record, err error) {
-	if err == nil {
-		if p.acknowledged.Add(1) == 1 {
-			close(p.first)
-		}
-		p.bytes.Add(int64(len(r.Key) + len(r.Value)))
-		return
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.failed++; p.firstErr == nil {
-		p.firstErr = err
-		p.stop(errNotAcknowledged)
-	}
-}
-
-var errNotAcknowledged = errors.New("a record was not acknowledged")
-
-// finish writes the number of records to stderr. It returns the error of the command.
-func (p *production) finish(stderr io.Writer, err error) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, countErr := fmt.Fprintf(stderr, "%s %s\n", plural(p.acknowledged.Load(), "record"), p.outcome); countErr != nil {
-		err = errors.Join(err, countErr)
-	}
-	var badLine *lineError
-	switch {
-	case p.failed > 0:
-		hint := hintFor(p.firstErr, p.template.Topic)
-		return explain(fmt.Errorf("%s not acknowledged: %w", plural(p.failed, "record"), p.firstErr), hint)
-	case errors.Is(err, errFlushTimeout):
-		return errFlushTimeout
-	case errors.Is(err, context.Canceled):
-		return errors.New("interrupted before the end of the input")
-	case errors.As(err, &badLine):
-		// The cause is not wrapped, because explain would blame the cluster for a time-out of the registry.
-		err = fmt.Errorf("%s (%s written before this line)", badLine.Error(), plural(p.acknowledged.Load(), "record"))
-		return explain(err, hintFor(badLine, p.template.Topic))
-	}
-	return explain(err, hintFor(err, p.template.Topic))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/jsonl"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/schema"
 )
 
@@ -76,15 +77,15 @@ func (e *recordEncoder) encodeText(ctx context.Context, r *client.Record) (err e
 
 // encodeLine gives the record the key and the value of an exported line.
 func (e *recordEncoder) encodeLine(ctx context.Context, r *client.Record, line *jsonl.Line) (err error) {
-	if r.Key, err = e.key.bytesOf(ctx, r, &line.Key); err == nil {
-		r.Value, err = e.value.bytesOf(ctx, r, &line.Value)
+	if r.Key, err = e.key.bytesOf(ctx, r, &line.Key, line.Headers); err == nil {
+		r.Value, err = e.value.bytesOf(ctx, r, &line.Value, line.Headers)
 	}
 	return err
 }
 
 // bytesOf returns the bytes for a part of an exported line.
-func (e *partEncoder) bytesOf(ctx context.Context, r *client.Record, p *jsonl.Part) ([]byte, error) {
-	hasSchemas := e.always || e.schemas.Registry != nil
+func (e *partEncoder) bytesOf(ctx context.Context, r *client.Record, p *jsonl.Part, headers []record.RecordHeader) ([]byte, error) {
+	hasSchemas := e.always || e.schemas.Registry != nil && (e.part == schema.Value || p.Schema.Type != "")
 	switch {
 	case p.JSON != nil && hasSchemas:
 		return e.encode(ctx, r, p.JSON, p.Schema)
@@ -94,7 +95,9 @@ func (e *partEncoder) bytesOf(ctx context.Context, r *client.Record, p *jsonl.Pa
 	case p.JSON != nil:
 		return p.JSON, nil
 	case e.always && p.Bytes != nil && p.Error == "" && utf8.Valid(p.Bytes): // a string is JSON, too
-		return e.encode(ctx, r, jsonl.AppendBytes(nil, p.Bytes), p.Schema)
+		if _, _, encoded := schema.Identify(e.part, p.Bytes, headers); !encoded {
+			return e.encode(ctx, r, jsonl.AppendBytes(nil, p.Bytes), p.Schema)
+		}
 	}
 	return p.Bytes, nil
 }

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/input"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/jsonl"
@@ -53,8 +55,7 @@ func (j *jsonInput) parse(ctx context.Context, text []byte, r *client.Record) er
 	case line.Partition < 0:
 		return errors.New(`--keep-partitions needs the number of a partition in the field "partition"`)
 	case line.Partition >= j.partitions:
-		return fmt.Errorf("the record is from partition %d, but %s has only %s; add partitions with \"troupe topic alter %[2]s --partitions N\", "+
-			"or leave --keep-partitions out", line.Partition, r.Topic, plural(int64(j.partitions), "partition"))
+		return j.missingPartition(r.Topic, line.Partition)
 	default:
 		r.Partition = line.Partition
 	}
@@ -70,6 +71,41 @@ func (j *jsonInput) parse(ctx context.Context, text []byte, r *client.Record) er
 	}
 	r.Headers = append(headers, r.Headers...)
 	return j.encoder.encodeLine(ctx, r, &line)
+}
+
+// checkPartitions reads a regular file in advance, so that too few partitions end an import before its first record. It
+// does nothing for a pipe, and leaves all other errors to the import.
+func (j *jsonInput) checkPartitions(ctx context.Context, stdin io.Reader, topic string, maxBytes int) error {
+	documents := jsonl.NewSplitter(input.Stream(unreadPart(stdin)), maxBytes)
+	documents.Unwrap = true
+	highest, at := j.partitions-1, int64(0)
+	for text, line, err := documents.Next(); err == nil && ctx.Err() == nil; text, line, err = documents.Next() {
+		if partition := jsonl.PartitionOf(text); partition > highest {
+			highest, at = partition, line
+		}
+	}
+	if at == 0 {
+		return nil
+	}
+	return fmt.Errorf("nothing was written: %w", atLine(at, j.missingPartition(topic, highest)))
+}
+
+// unreadPart returns a second reader for the rest of a regular file. For other input, the reader is empty.
+func unreadPart(in io.Reader) io.Reader {
+	if file, ok := in.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			if start, err := file.Seek(0, io.SeekCurrent); err == nil {
+				return io.NewSectionReader(file, start, info.Size()-start)
+			}
+		}
+	}
+	return strings.NewReader("")
+}
+
+func (j *jsonInput) missingPartition(topic string, partition int32) error {
+	return fmt.Errorf("the record is from partition %d, but %s has only %s; give it as many as the exported topic has, at least "+
+		"\"troupe topic alter %[2]s --partitions %[4]d\", or leave --keep-partitions out",
+		partition, topic, plural(int64(j.partitions), "partition"), int64(partition)+1)
 }
 
 // timestampRules say what a topic does with the timestamps of imported records.

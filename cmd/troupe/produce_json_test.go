@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/troupe-mq/troupe/wire/schema/schematest"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -111,4 +115,49 @@ func TestImportWarnsIfTopicDoesNotKeepTimestampsOrRecords(t *testing.T) {
 	must(t, "", "topic", "create", "stamped", "--config=message.timestamp.type=LogAppendTime", bootstrap)
 	checkStderr(t, inProcess(t, old, "produce", "stamped", "--json", bootstrap), exitDone, "get new timestamps")
 	checkStderr(t, inProcess(t, old, "produce", "new", "--json", "--keep-partitions", bootstrap), exitFailed, "troupe topic create new")
+}
+
+func TestRecordThatTopicRejectsNamesItsLine(t *testing.T) {
+	slow.Test(t)
+	bootstrap := brokerWithTopic(t, "--config=cleanup.policy=compact", "--config=max.message.bytes=1000")
+	got := inProcess(t, "k:a\n:b\nkeyless\nk:c\n", "produce", "t", "-K:", bootstrap)
+	checkStderr(t, got, exitFailed, "line 3: ", "has no key", "2 records written before this line")
+	got = inProcess(t, "d\n"+strings.Repeat("x", 990), "produce", "t", "--key=d", bootstrap) // only the broker rejects this one
+	checkStderr(t, got, exitFailed, "1 record not acknowledged", "in line 2; 1 record written before this line")
+	checkValues(t, bootstrap, "", "abd")
+}
+
+func TestImportOfFileWritesNothingIfPartitionsAreMissing(t *testing.T) {
+	slow.Test(t)
+	bootstrap, path := brokerWithTopic(t), filepath.Join(t.TempDir(), "t.jsonl")
+	lines := `{"partition":0,"value":"a"}
+{"partition":1,"value":"b"}
+{"value":"c","partition":2}`
+	if err := os.WriteFile(path, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	importFile := func() result {
+		var out, errs bytes.Buffer
+		code := run([]string{"produce", "t", "--json", "--keep-partitions", bootstrap}, streams{in: file, out: &out, err: &errs, now: time.Now})
+		return result{code, out.String(), errs.String()}
+	}
+	checkStderr(t, importFile(), exitFailed, "nothing was written: line 3: ", `"troupe topic alter t --partitions 3"`)
+	must(t, "", "topic", "alter", "t", "--partitions=3", bootstrap)
+	checkStderr(t, importFile(), exitDone, "3 records acknowledged")
+	checkValues(t, bootstrap, "", "abc")
+}
+
+func TestImportEncodesNeitherEncodedValuesNorPlainKeys(t *testing.T) {
+	slow.Test(t)
+	bootstrap, registry := brokerWithTopic(t), schematest.New(t)
+	encoded := string(schematest.Prefix(registry.Add("t-value", "avro", `"string"`), 2, 'a'))
+	args := []string{"produce", "t", "--json", "--schema-registry=" + registry.URL(), "--value-subject=t-value", bootstrap}
+	must(t, `{"key":7,"value":"a"}`, args...)
+	must(t, export(t, "--json", bootstrap), args...)
+	checkValues(t, bootstrap, "--format=%k%s", strings.Repeat("7"+encoded, 2))
 }

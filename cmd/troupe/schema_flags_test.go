@@ -108,3 +108,11 @@ func TestRegistryLoginAndAuthorityComeFromCommandConfig(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupWithoutSchemaDoesNotCommitEncodedRecordsUnseen(t *testing.T) {
+	slow.Test(t)
+	bootstrap := brokerWithTopic(t)
+	must(t, "text\n\x00\x00\x00\x00\x01\x0e\n", "produce", "t", bootstrap)
+	checkValues(t, bootstrap, "--where=id=7", "")
+	checkValues(t, bootstrap, "--where=id=7 --group=g", `"\u0000\u0000\u0000\u0000\u0001\u000e"`)
+}

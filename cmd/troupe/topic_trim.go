@@ -16,7 +16,7 @@ import (
 
 const trimHelp = `Trim deletes the oldest records of each partition, or of one. This cannot be undone. It shows the numbers of records,
 and asks for confirmation; a script needs --yes. The numbers count offsets, so they include transaction markers and
-records that compaction has removed.
+records that compaction has removed. Like consume, trim stops at the first record of an open transaction.
 
 --before is the first offset to keep, or the word end to delete all records, or a time. With a time, a partition
 keeps its first record at or after that time, and all records that follow. A time is RFC 3339 (2026-01-31T09:00:00Z),
@@ -131,14 +131,18 @@ func (t *trimJSON) plan(ctx context.Context, c *client.Client, partition int32, 
 	if settings := visibleSettings(ctx, c, t.Topic); strings.TrimSpace(valueOf(settings, "cleanup.policy")) == "compact" {
 		return fmt.Errorf("topic %s is only compacted: write a tombstone for each key to delete, or add delete to its cleanup.policy", t.Topic)
 	}
-	starts, err := t.offsets(ctx, c, numbers, client.Earliest)
+	starts, err := t.offsets(ctx, c, numbers, client.OffsetQuery{Timestamp: client.Earliest})
 	if err != nil {
 		return err
 	}
-	ends, err := t.offsets(ctx, c, numbers, client.Latest)
+	ends, err := t.offsets(ctx, c, numbers, client.OffsetQuery{Timestamp: client.Latest, ReadUncommitted: true})
+	if err != nil {
+		return err
+	}
+	stable, err := t.offsets(ctx, c, numbers, client.OffsetQuery{Timestamp: client.Latest})
 	var atTime []client.FoundOffset
 	if err == nil && before.byTime() { // after the ends, so that the search covers all records below them
-		atTime, err = t.offsets(ctx, c, numbers, before.timestamp)
+		atTime, err = t.offsets(ctx, c, numbers, client.OffsetQuery{Timestamp: before.timestamp, ReadUncommitted: true})
 	}
 	if err != nil {
 		return err
@@ -152,16 +156,22 @@ func (t *trimJSON) plan(ctx context.Context, c *client.Client, partition int32, 
 		if before.byTime() {
 			offset = atTime[i].Offset
 		}
-		t.Partitions = append(t.Partitions, trimPartitionJSON{Partition: number, Start: start, NewStart: max(start, limitTo(end, offset)), End: end})
+		if offset = limitTo(end, offset); offset > stable[i].Offset { // no export has these records yet
+			offset = stable[i].Offset
+			note(ctx, "%v keeps its records from offset %d on: a transaction is open there; see \"troupe transaction list\"",
+				partitionRef{t.Topic, number}, offset)
+		}
+		t.Partitions = append(t.Partitions, trimPartitionJSON{Partition: number, Start: start, NewStart: max(start, offset), End: end})
 	}
 	return nil
 }
 
-// offsets looks up a timestamp in partitions. It fails if any of them fails.
-func (t *trimJSON) offsets(ctx context.Context, c *client.Client, numbers []int32, timestamp int64) ([]client.FoundOffset, error) {
+// offsets makes the same query for several partitions. It fails if any of them fails.
+func (t *trimJSON) offsets(ctx context.Context, c *client.Client, numbers []int32, query client.OffsetQuery) ([]client.FoundOffset, error) {
 	queries := make([]client.OffsetQuery, len(numbers))
 	for i, number := range numbers {
-		queries[i] = client.OffsetQuery{Topic: t.Topic, Partition: number, Timestamp: timestamp, ReadUncommitted: true}
+		query.Topic, query.Partition = t.Topic, number
+		queries[i] = query
 	}
 	found, err := c.ListOffsets(ctx, queries...)
 	for i, one := range found {

@@ -69,6 +69,15 @@ func Parse(text []byte) (Line, error) {
 	return line, nil
 }
 
+// PartitionOf returns the partition of a line, or -1 if it has no valid one. It does not check the rest of the line.
+func PartitionOf(text []byte) int32 {
+	number, err := parseInteger(gjson.GetBytes(text, "partition"), 32, -1)
+	if err != nil {
+		return -1
+	}
+	return int32(number)
+}
+
 // field is a field that an object may have, with the place for its value.
 type field struct {
 	name  string
