@@ -127,11 +127,29 @@ func prepareAvro(text string) (string, error) {
 				node[defaultProperty] = string(encoded)
 				delete(node, "default")
 			}
+			dropIgnoredAttributes(node)
 			todo = append(todo, node["type"], node["fields"], node["items"], node["values"])
 		}
 	}
 	prepared, err := json.Marshal(document)
 	return string(prepared), err
+}
+
+// dropIgnoredAttributes removes what has no effect on payloads, but could make the library refuse a schema. By Avro's
+// specification, that includes a logical type that is not valid.
+func dropIgnoredAttributes(node map[string]any) {
+	ignored := []string{"doc", "order", "aliases"}
+	if node["namespace"] == nil {
+		ignored = append(ignored, "namespace")
+	}
+	if node["logicalType"] != "decimal" {
+		ignored = append(ignored, "precision", "scale")
+	} else if !validDecimal(node) {
+		ignored = append(ignored, "precision", "scale", "logicalType")
+	}
+	for _, name := range ignored {
+		delete(node, name)
+	}
 }
 
 // avroNames has the named types of a schema by their full names.

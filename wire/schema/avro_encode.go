@@ -232,8 +232,8 @@ func (e *avroEncoder) record(t *avroType, members object, depth int) (err error)
 	return nil
 }
 
-// union accepts {"branch": value}, and a bare value for the first branch that fits. If both readings are possible, it
-// takes the one that the decoder writes.
+// union accepts {"branch": value}, and a bare value for the first branch of the lowest rank that fits. If both readings
+// are possible, it takes the one that the decoder writes.
 func (e *avroEncoder) union(t *avroType, value any, depth int) error {
 	start := len(e.out)
 	branch := func(index int, value any) error {
@@ -247,12 +247,14 @@ func (e *avroEncoder) union(t *avroType, value any, depth int) error {
 		tag, hasTag = t.index[wrapper[0].name]
 	}
 	var failure error
-	for i, m := range t.members {
-		if hasTag && t.tagged || (m.of.kind == avroNull) != (value == nil) {
-			continue
-		}
-		if failure = branch(i, value); failure == nil || e.steps < 0 {
-			return failure
+	for rank := range lastRank + 1 {
+		for i, m := range t.members {
+			if hasTag && t.tagged || (m.of.kind == avroNull) != (value == nil) || e.rank(m.of) != rank {
+				continue
+			}
+			if failure = branch(i, value); failure == nil || e.steps < 0 {
+				return failure
+			}
 		}
 	}
 	if hasTag {
@@ -262,4 +264,20 @@ func (e *avroEncoder) union(t *avroType, value any, depth int) error {
 		return mismatch(value, t.choices())
 	}
 	return failure
+}
+
+const lastRank = 2
+
+// rank is higher for a branch that can change a bare value, by rounding a number or by taking a word for base64. A default
+// belongs to the first branch that fits.
+func (e *avroEncoder) rank(t *avroType) int {
+	switch {
+	case e.inDefault:
+		return 0
+	case t.kind == avroDouble:
+		return 1
+	case t.kind == avroFloat, (t.kind == avroBytes || t.kind == avroFixed) && t.decimal == nil && !t.uuid:
+		return lastRank
+	}
+	return 0
 }

@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/big"
 	"strings"
 	"time"
@@ -22,7 +23,7 @@ const (
 func (t *avroType) setLogicalType(node *avro.SchemaNode) {
 	switch {
 	case !node.OkLogicalType():
-	case node.LogicalType == "decimal" && node.Precision <= maxDecimalDigits:
+	case node.LogicalType == "decimal":
 		t.decimal = &avroDecimal{node.Precision, node.Scale}
 	case node.LogicalType == "uuid":
 		t.uuid = t.kind == avroFixed
@@ -81,6 +82,22 @@ func (a *avroTime) parse(text string) (int64, error) {
 
 // avroDecimal is a number whose bytes are its unscaled value, big-endian and in two's complement.
 type avroDecimal struct{ precision, scale int }
+
+// validDecimal reports whether the precision and the scale in a node of a schema fit each other and the size of the type.
+func validDecimal(node map[string]any) bool {
+	integer := func(name string) int64 { // 0 if missing, and -1 for anything but an integer
+		value, given := node[name]
+		number, _ := value.(json.Number)
+		n, err := number.Int64()
+		if given && err != nil {
+			return -1
+		}
+		return n
+	}
+	precision, scale := integer("precision"), integer("scale")
+	fits := node["type"] == "bytes" || float64(precision) <= math.Log10(2)*(8*float64(integer("size"))-1)
+	return fits && precision > 0 && precision <= maxDecimalDigits && scale >= 0 && scale <= precision
+}
 
 func (a *avroDecimal) String() string {
 	return fmt.Sprintf("a decimal with at most %d digits before the point and %d after it", a.precision-a.scale, a.scale)

@@ -119,6 +119,10 @@ func TestAvroEncodesOtherSpellingsAndDefaults(t *testing.T) {
 		{`["int","string"]`, ` { "f" : "x" } `, `{"string":"x"}`},
 		{`["int",` + avscPoint + `]`, `{"f":{"geo.Point":{"x":1e3}}}`, `{"Point":{"x":1000}}`},
 		{`{"type":"map","values":"int"}`, `{"f":{"z":1,"a":2}}`, `{"z":1,"a":2}`},
+		{`["float","double","long"]`, `{"f":9007199254740993}`, `{"long":9007199254740993}`},
+		{`["float","double","long"]`, `{"f":1234567.89}`, `{"double":1234567.89}`},
+		{`["bytes","string"]`, `{"f":"paid"}`, `{"string":"paid"}`},
+		{`["float","long"],"default":1`, `{}`, `{"float":1}`},
 		{avscDecimal, `{"f":"1.5"}`, `1.50`},
 		{logical("long", "timestamp-millis"), `{"f":"2026-01-31T10:00:00+01:00"}`, `"2026-01-31T09:00:00.000Z"`},
 		{`"bytes","default":"\u00ff"`, `{}`, `"/w=="`},
@@ -127,6 +131,22 @@ func TestAvroEncodesOtherSpellingsAndDefaults(t *testing.T) {
 	} {
 		s := mustParse(t, "a.avsc", recordOf(c[0]))
 		wantJSON(t, s, mustEncode(t, s, c[1]), `{"f":`+c[2]+`}`)
+	}
+}
+
+func TestAvroIgnoresInvalidAttributesThatPayloadsDoNotNeed(t *testing.T) {
+	const decimal, fixed = `{"type":"bytes","logicalType":"decimal"`, `{"type":"fixed","name":"F","size":2`
+	for kind, want := range map[string]string{
+		decimal + `}`:                                       `"Bw=="`,
+		decimal + `,"precision":2,"scale":5}`:               `"Bw=="`,
+		decimal + `,"precision":5,"scale":"2"}`:             `"Bw=="`,
+		decimal + `,"precision":2147483647}`:                `"Bw=="`,
+		fixed + `,"logicalType":"decimal","precision":5}`:   `"Agc="`,
+		fixed + `,"logicalType":"decimal","precision":4}`:   `519`,
+		fixed + `,"namespace":null,"doc":null,"scale":"x"}`: `"Agc="`,
+		`"bytes","order":"ASCENDING"`:                       `"Bw=="`,
+	} {
+		wantJSON(t, mustParse(t, "a.avsc", recordOf(kind)), []byte{2, 7}, `{"f":`+want+`}`)
 	}
 }
 
