@@ -7,8 +7,11 @@
 //	avro*.go, protobuf*.go, jsonschema.go   the three types
 //	fields.go      Protobuf without a schema
 //
-// Libraries parse the schemas. The decoders write JSON straight from the payload without building values first. That
-// keeps the order of maps and the branches of unions, and a limit on the output bounds their time and memory.
+// Libraries parse the schemas and encode Protobuf. The decoders write JSON straight from the payload, so a limit on the
+// output bounds their time and memory. The libraries miss the goal of 100,000 records per CPU second: for the records of
+// BenchmarkDecode, twmb/avro 1.11 reaches 52,000 and dynamicpb with protojson 19,000, against 231,000 and 163,000 here.
+// twmb/avro also allocates 62 MiB for 3 kB of nested arrays, and its JSON has the decimal 19.95 as "\u0007\u00cb", reads
+// the decimal "1.5" as 32230.93, and refuses times in ISO 8601.
 //
 // Neither schemas nor payloads are trusted. No function opens a file, or any address but that of the registry.
 package schema
