@@ -56,8 +56,8 @@ func newProtoSet(root protoreflect.FileDescriptor) (_ *protoSet, err error) {
 	return s, nil
 }
 
-// addFile adds a file after its imports. It builds the descriptor anew, because the compiler does not validate a
-// descriptor that came in base64.
+// addFile adds a file after its imports. It builds the descriptor anew, because the compiler fully validates only
+// what it has parsed itself.
 func (s *protoSet) addFile(file protoreflect.FileDescriptor) (protoreflect.FileDescriptor, error) {
 	if known, err := s.files.FindFileByPath(file.Path()); err == nil {
 		return known, nil
@@ -186,7 +186,7 @@ func (s *Schema) withIndexes(indexes []int) (*Schema, error) {
 	var chosen protoreflect.MessageDescriptor
 	messages := first.set.root.Messages()
 	for _, index := range indexes {
-		if index < 0 || index >= messages.Len() {
+		if index < 0 || index >= messages.Len() || messages.Get(index).IsMapEntry() {
 			return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
 		}
 		chosen = messages.Get(index)

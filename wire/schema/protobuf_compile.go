@@ -63,38 +63,10 @@ func protoSource(name, text string) (protocompile.SearchResult, error) {
 	var descriptor descriptorpb.FileDescriptorProto
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) != nil {
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, checkProtoText(text)
+		return parseProtoText(name, text)
 	}
 	descriptor.Name, descriptor.Service = &name, nil
 	return protocompile.SearchResult{Proto: &descriptor}, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
-}
-
-// checkProtoText bounds the nesting and the qualified names before the compiler recurses into them.
-func checkProtoText(text string) error {
-	var outer []int       // for each open bracket, the value of start outside of it
-	var start, length int // of the name so far: at the start of the phrase, and now
-	for _, c := range []byte(stringOrComment.ReplaceAllString(text, " ")) {
-		switch c {
-		case ' ', '\t', '\r', '\n':
-		case '{', '[', '<':
-			outer = append(outer, start)
-			length += levelBytes
-			start = length
-		case '}', ']', '>':
-			if last := len(outer) - 1; last >= 0 {
-				start, outer = outer[last], outer[:last]
-			}
-			length = start
-		case ';', ',', ':', '=':
-			length = start
-		default:
-			length++
-		}
-		if length > maxNameBytes {
-			return errLongNames
-		}
-	}
-	return nil
 }
 
 // jsonName returns the name that a field has in JSON by default: order_id becomes orderId.

@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/troupe-mq/troupe/wire/schema/schematest"
 )
 
 const protoAll = `syntax = "proto3"; package t;
@@ -86,6 +88,41 @@ func TestProtobufAcceptsDescriptorInBase64(t *testing.T) {
 	}
 	s := mustParse(t, "b.proto", base64.StdEncoding.EncodeToString(descriptor))
 	wantSameAsLibrary(t, s, mustEncode(t, s, protoCases[1]))
+}
+
+// Confluent's serializer for Java has registered maps in both spellings, and counts the messages that the text shows.
+func TestProtobufMapsAndIndexesAsJavaRegistersThem(t *testing.T) {
+	fake := schematest.New(t)
+	d := Decoder{Registry: connect(t, RegistryConfig{URL: fake.URL()})}
+	for index, tags := range []string{
+		`map<string, string> tags = 1;`,
+		`repeated .p.M.TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }`,
+	} {
+		id := fake.Add("m", typeProtobuf, `syntax = "proto3"; package p; message M { `+tags+`
+			message Paid { optional string by = 1 [json_name = "who"]; } message Refunded { string to = 1; } }`)
+		for want, payload := range map[string][]byte{
+			`{"tags":{"k":"v"}}`: {0, 10, 6, 10, 1, 'k', 18, 1, 'v'},
+			`{"by":"x"}`:         {4, 0, byte(2 * index), 10, 1, 'x'},
+			`{"to":"x"}`:         {4, 0, byte(2*index + 2), 10, 1, 'x'},
+			``:                   {4, 0, byte(4 - 4*index), 10, 1, 'x'}, // the entry of the map
+		} {
+			if got := d.Decode(t.Context(), nil, Value, schematest.Prefix(id, payload...), nil); string(got.JSON) != want {
+				t.Errorf("decode %x with %s = %s, %v; want %s", payload, tags, got.JSON, got.Err, want)
+			}
+		}
+		if _, got, err := d.Registry.BySubject(t.Context(), "m", "Paid"); !reflect.DeepEqual(got.Message, []int{0, index}) {
+			t.Errorf("indexes with %s = %v, %v; want [0 %d]", tags, got.Message, err, index)
+		}
+	}
+}
+
+func TestProtobufNeedsOnlyOptionsThatAffectPayloads(t *testing.T) {
+	s := mustParse(t, "a.proto", `syntax = "proto3"; option php_generic_services = false; option (owner) = "x";
+		message M { option (map_entry) = true; repeated E e = 1 [(rules).min = 1, packed = false, json_name = "list"]; }
+		enum E { option allow_alias = true; A = 0; B = 1 [(label) = "b"]; C = 1; }`)
+	if got := mustEncode(t, s, `{"list":["B","C"]}`); string(got) != "\x08\x01\x08\x01" {
+		t.Errorf("payload = %x, want 08010801", got)
+	}
 }
 
 func TestProtobufHasImportsThatRegistriesBuildIn(t *testing.T) {

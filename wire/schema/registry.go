@@ -24,6 +24,9 @@ const (
 	timeoutsPerSchema = 4
 )
 
+// registeredName is the file name of a schema from a registry, which names only references.
+const registeredName = "(schema)"
+
 // RegistryConfig says how to reach a registry.
 type RegistryConfig struct {
 	URL            string        // one URL, or several of the same registry with commas between them; may contain a login
@@ -131,7 +134,7 @@ func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *S
 	if id.Number <= 0 || int(id.Number) != latest.ID {
 		return nil, ID{}, fmt.Errorf("subject %q: the answer of %s has no valid schema id", subject, r.address)
 	}
-	s, _, err := r.resolve(ctx, latest.Schema)
+	s, _, err := r.resolve(ctx, latest)
 	if err == nil {
 		s, err = s.WithMessage(message)
 	}
@@ -157,7 +160,7 @@ func (r *Registry) load(id ID) (result loaded) {
 	if err != nil {
 		err = r.explain(err)
 	} else {
-		result.schema, result.bytes, err = r.resolve(ctx, found.Schema)
+		result.schema, result.bytes, err = r.resolve(ctx, found)
 	}
 	if outage, down := errors.AsType[outageError](err); down {
 		return loaded{err: outage, down: true}
@@ -168,12 +171,12 @@ func (r *Registry) load(id ID) (result loaded) {
 }
 
 // resolve fetches the references of a schema, and returns the compiled schema with the size of all texts.
-func (r *Registry) resolve(ctx context.Context, root sr.Schema) (*Schema, int, error) {
-	if root.Schema == "" {
+func (r *Registry) resolve(ctx context.Context, root sr.SubjectSchema) (*Schema, int, error) {
+	if root.Schema.Schema == "" {
 		return nil, 0, fmt.Errorf("the answer of %s has no schema", r.address)
 	}
 	// Old records can need a version that was soft-deleted.
-	files, err := r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{"(schema)", root.Schema}}, root.References, nil)
+	files, err := r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{registeredName, root.Schema.Schema}}, root, nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -181,14 +184,20 @@ func (r *Registry) resolve(ctx context.Context, root sr.Schema) (*Schema, int, e
 	return s, sizeOf(files), err
 }
 
+// subjectContext matches the context of a subject such as ":.staging:orders-value".
+var subjectContext = regexp.MustCompile(`^:\.[^:]*:`)
+
 // appendReferences appends each reference once. The names in outer are the references that led here.
-func (r *Registry) appendReferences(ctx context.Context, files []File, references []sr.SchemaReference, outer []string) ([]File, error) {
-	for _, reference := range references {
+func (r *Registry) appendReferences(ctx context.Context, files []File, parent sr.SubjectSchema, outer []string) ([]File, error) {
+	for _, reference := range parent.References {
 		if slices.Contains(outer, reference.Name) {
 			return nil, fmt.Errorf("reference %q is part of a cycle", reference.Name)
 		}
 		if slices.ContainsFunc(files, func(file File) bool { return file.Name == reference.Name }) {
 			continue
+		}
+		if !subjectContext.MatchString(reference.Subject) {
+			reference.Subject = subjectContext.FindString(parent.Subject) + reference.Subject
 		}
 		found, err := r.client.SchemaByVersion(ctx, reference.Subject, reference.Version)
 		if err != nil {
@@ -201,7 +210,7 @@ func (r *Registry) appendReferences(ctx context.Context, files []File, reference
 		if len(found.References) > maxReferences {
 			return nil, fmt.Errorf("%q has more than %d references", reference.Name, maxReferences)
 		}
-		if files, err = r.appendReferences(ctx, files, found.References, append(outer, reference.Name)); err != nil {
+		if files, err = r.appendReferences(ctx, files, found, append(outer, reference.Name)); err != nil {
 			return nil, err
 		}
 	}

@@ -246,3 +246,15 @@ func TestCacheOfSchemasIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestReferenceIsInContextOfItsSubject(t *testing.T) {
+	fake := schematest.New(t)
+	fake.Add("point", typeAvro, avscPoint)
+	fake.Add(":.staging:point", typeAvro, strings.Replace(avscPoint, `"x"`, `"y"`, 1))
+	fake.Add(":.staging:r", typeAvro, recordOf(`"geo.Point"`), sr.SchemaReference{Name: "geo.Point", Subject: "point", Version: 1})
+	s, _, err := connect(t, RegistryConfig{URL: fake.URL()}).BySubject(t.Context(), ":.staging:r", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantJSON(t, s, []byte{2}, `{"f":{"y":1}}`)
+}

@@ -62,6 +62,10 @@ func TestParseRefusesHostileSchemas(t *testing.T) {
 		{"a.proto", strings.Repeat("message A { /*}*/", 200), "too deeply"},
 		{"a.proto", "package " + strings.Repeat("a. ", 1000) + "a;", "too long"},
 		{"a.proto", `import "a.proto";`, "cycle"},
+		{"a.proto", "message A {\n optional B b = 1; }", "a.proto:2:11"},
+		{"a.proto", "message A {\n ? }", "a.proto:2:2"},
+		{"a.proto", "message A { optional int32 a = 1; optional int32 b = 1; }", "conflicting fields"},
+		{"a.proto", "message A { repeated BEntry b = 1; message BEntry { option map_entry = true; } }", "a.proto: "},
 		{"a.proto", "", "no message"},
 	} {
 		_, err := Parse("", File{c[0], c[1]})
