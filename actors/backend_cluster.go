@@ -81,7 +81,9 @@ func (b *Broker) ClusterHealth(ctx context.Context) wire.ClusterHealth {
 }
 
 // Observe returns a report on the traffic, disks, topics and groups of all brokers. The caller must not change the report.
-func (b *Broker) Observe(ctx context.Context) *wire.ClusterReport { return b.observer.Cluster(ctx) }
+func (b *Broker) Observe(ctx context.Context) *wire.ClusterReport {
+	return b.confirmedReport(ctx, b.observer.Cluster(ctx))
+}
 
 // Trend returns the history of a topic or a group in the whole cluster.
 func (b *Broker) Trend(ctx context.Context, q *wire.TrendRequest) *wire.Trend {

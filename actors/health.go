@@ -214,7 +214,8 @@ func (h *health) checkQuorum(q *wire.Quorum) {
 		h.limitLosses(0, "the voters of the metadata log are being changed")
 	}
 	if len(q.Voters) < 3 {
-		h.limitLosses(voting-(len(q.Voters)/2+1), "the metadata log has %d voter(s), and gets three once the cluster has three brokers", len(q.Voters))
+		h.limitLosses(voting-(len(q.Voters)/2+1), "the metadata log has %d %s, and gets three once the cluster has three brokers",
+			len(q.Voters), nounFor(len(q.Voters), "voter", "voters"))
 		h.advise(becauseNotRedundant, "to survive a failure, run three brokers, and create topics with three replicas")
 	} else {
 		h.limitLosses(voting-(len(q.Voters)/2+1), "%d of %d voters of the metadata log answer", voting, len(q.Voters))
@@ -258,7 +259,7 @@ func (h *health) checkPartition(topic string, number int32, p *wire.Partition, n
 		h.add(becauseBehind, "%s/%d has %d of %d replicas in sync", topic, number, inSync, len(p.Replicas)-len(p.Adding))
 		h.advise(becauseBehind, "wait: the replicas copy the records that they lack; if this lasts, look into the logs of their brokers")
 	}
-	h.limitLosses(inSync-needed, "%s/%d needs %d replica(s) in sync and has %d", topic, number, needed, inSync)
+	h.limitLosses(inSync-needed, "%s/%d needs %d %s in sync and has %d", topic, number, needed, nounFor(needed, "replica", "replicas"), inSync)
 	if inSync <= needed && len(p.Replicas) <= needed && h.advice[becauseNotRedundant] == "" {
 		h.adviseReplicas(topic, max(needed+1, 3))
 	}
@@ -297,4 +298,12 @@ func (h *health) add(kind int, format string, args ...any) {
 		return
 	}
 	h.found[kind] = append(h.found[kind], fmt.Sprintf(format, args...))
+}
+
+// nounFor returns the form of a noun that follows the number n.
+func nounFor(n int, singular, plural string) string {
+	if n == 1 {
+		return singular
+	}
+	return plural
 }

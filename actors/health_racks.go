@@ -79,9 +79,9 @@ func (h *health) checkRacks(r *rackLosses, q *wire.Quorum) {
 		}
 		if loss := r.losses[rack]; loss.partitions > 0 {
 			h.MayLoseRack = false
-			h.warn("the loss of %s would interrupt %d partition(s), such as %s/%d: "+
+			h.warn("the loss of %s would interrupt %d %s, such as %s/%d: "+
 				"they need more replicas in sync in other racks; see troupe topic reassign --help",
-				name, loss.partitions, loss.topic, loss.partition)
+				name, loss.partitions, nounFor(loss.partitions, "partition", "partitions"), loss.topic, loss.partition)
 		}
 	}
 }

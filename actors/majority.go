@@ -27,6 +27,22 @@ func (b *Broker) confirmedCluster(ctx context.Context) wire.ClusterDescription {
 	return b.Cluster()
 }
 
+// promptTime is how long confirmedReport waits for the voters before it doubts a report.
+const promptTime = 250 * time.Millisecond
+
+// confirmedReport returns a cached report if most voters still answer. Otherwise it returns a copy with the present health.
+func (b *Broker) confirmedReport(ctx context.Context, report *wire.ClusterReport) *wire.ClusterReport {
+	prompt, cancel := context.WithTimeout(ctx, promptTime)
+	defer cancel()
+	q := &report.Cluster.Quorum
+	if b.sys.Peers == nil || q.Leader == wire.NoBroker || len(q.Voters) < 2 || b.majorityAnswers(prompt, q.Voters) {
+		return report
+	}
+	present := *report
+	present.Cluster, present.Health = b.clusterState(ctx)
+	return &present
+}
+
 // majorityAnswers reports whether most voters answer a request. It does not wait for the other voters.
 func (b *Broker) majorityAnswers(ctx context.Context, voters []wire.QuorumMember) bool {
 	answers := make(chan bool, len(voters))

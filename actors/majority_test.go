@@ -34,11 +34,21 @@ func TestFirstHealthAfterLossOfMostVotersIsNotHealthy(t *testing.T) {
 						cl.add(4)
 						cl.awaitReady()
 					}
+					if h := cl.members[asked].Observe(t.Context()).Health; !h.Healthy {
+						t.Fatalf("observed health before the failure = %+v, want healthy", h)
+					}
 					fail(cl, max(3-asked, 1), 3)
 					defer cl.net.lose(nil)
-					h := cl.members[asked].ClusterHealth(t.Context())
-					if h.Healthy || h.MayLose != 0 || !strings.HasPrefix(h.Reasons[0], "no controller can be reached") {
-						t.Errorf("health = %+v, want no controller", h)
+					observed := make(chan wire.ClusterHealth)
+					go func() { observed <- cl.members[asked].Observe(t.Context()).Health }()
+					for i, h := range []wire.ClusterHealth{cl.members[asked].ClusterHealth(t.Context()), <-observed} {
+						if h.Healthy || h.MayLose != 0 || !strings.HasPrefix(h.Reasons[0], "no controller can be reached") {
+							t.Errorf("health (observed: %t) = %+v, want no controller", i == 1, h)
+						}
+					}
+					time.Sleep(30 * time.Second) // virtual time, until the lease has ended
+					if err := cl.members[asked].Ready(); err == nil || strings.Contains(err.Error(), "NOT_CONTROLLER") {
+						t.Errorf("Ready = %v, want an error that does not blame the role of this broker", err)
 					}
 				})
 			})

@@ -60,7 +60,7 @@ func TestHealthWarnsOfPartitionsThatDependOnOneRack(t *testing.T) {
 			want     []string
 		}{
 			{"spread", []wire.BrokerID{1, 2, 3}, nil},
-			{"crowded", []wire.BrokerID{1, 2, 4}, []string{"the loss of rack a would interrupt 2 partition(s), such as crowded/0"}},
+			{"crowded", []wire.BrokerID{1, 2, 4}, []string{"the loss of rack a would interrupt 2 partitions, such as crowded/0"}},
 		} {
 			topic := wire.NewTopic{Name: c.topic, Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{c.replicas, c.replicas}}
 			if err := cl.any().createTopic(t.Context(), topic); err != nil {

@@ -189,6 +189,8 @@ func (m *membershipActor) onReply(ctx actor.Context, msg *wire.HeartbeatReply) {
 	err := msg.Err
 	if err == nil && msg.Fenced {
 		err = errFenced
+	} else if errors.Is(err, wire.NotController) {
+		err = errNoController // the text of the code is about the broker that has answered
 	}
 	next := &grant{until: m.lease.Until(), err: err}
 	if previous := m.granted.Load(); previous != nil {
@@ -222,7 +224,10 @@ func (m *membershipActor) noteLease() {
 	m.held = !m.held
 }
 
-var errFenced = errors.New("the controller has fenced this broker")
+var (
+	errFenced       = errors.New("the controller has fenced this broker")
+	errNoController = errors.New("no controller can be reached; most voters of the metadata log must run")
+)
 
 // ErrRemoved is part of the error with which a broker ends after an operator has removed it.
 var ErrRemoved = errors.New("removed from the cluster")
