@@ -1,7 +1,6 @@
 package console
 
 import (
-	"slices"
 	"strconv"
 	"time"
 
@@ -14,7 +13,6 @@ type chart struct {
 	Title string
 	Note  string    // what exactly the lines show, for a tooltip
 	Scale [3]string // values at the upper edge, in the middle and at the lower edge
-	Peak  string    // largest value, if it is above the upper edge of the chart; otherwise ""
 	Since string    // time at the left edge
 	Width int       // width of the SVG's view box: the largest number of points in a line; the height is chartHeight
 	Lines []line
@@ -91,25 +89,22 @@ func newChart(title, note string, history []wire.Sample, in unit, lines ...serie
 			curves[i].now = history[j].Interval
 		}
 	}
-	return drawChart(title, note, in, scaleOf, curves...)
+	return drawChart(title, note, in, curves...)
 }
 
-// drawChart returns a chart of curves that cover the same time. The function scale is scaleOf or wholeScale.
-func drawChart(title, note string, in unit, scale func([][]int64) (top, peak int64), curves ...curve) chart {
+// drawChart returns a chart of curves that cover the same time. The scale includes the highest point.
+func drawChart(title, note string, in unit, curves ...curve) chart {
 	over := spanOf(curves[0])
 	c := chart{Title: title, Note: note, Since: over.name, Width: over.samples / over.step, Lines: make([]line, len(curves))}
-	means, values := make([][]point, len(curves)), make([][]int64, len(curves))
+	means, top := make([][]point, len(curves)), int64(1)
 	for i, l := range curves {
 		means[i] = meansOf(l.points, int64(over.step))
 		for _, p := range means[i] {
-			values[i] = append(values[i], p.value)
+			top = max(top, p.value)
 		}
 	}
-	top, peak := scale(values)
 	top = in.roundUp(top)
-	if c.Scale = [3]string{in.format(top), in.format(top / 2), "0"}; peak > top {
-		c.Peak = in.format(peak)
-	}
+	c.Scale = [3]string{in.format(top), in.format(top / 2), "0"}
 	for i, l := range curves {
 		c.Lines[i] = line{Name: l.name, Now: "–", Path: pathOf(means[i], over, l.now, top)}
 		if last := len(l.points) - 1; last >= 0 && l.points[last].at == l.now {
@@ -126,33 +121,6 @@ func (u unit) roundUp(top int64) int64 {
 		step *= u.base
 	}
 	return (top + step - 1) / step * step
-}
-
-// wholeScale is like scaleOf, but keeps short peaks within the chart.
-func wholeScale(lines [][]int64) (top, peak int64) {
-	_, peak = scaleOf(lines)
-	return peak, peak
-}
-
-// burst is a factor. If the largest value exceeds burst * 90th percentile, the upper edge of the chart is at twice the
-// 90th percentile. So a short peak does not make the rest of the lines look flat.
-const burst = 5
-
-// scaleOf returns the value at the upper edge of a chart, and the largest value.
-func scaleOf(lines [][]int64) (top, peak int64) {
-	peak = 1
-	var usual int64
-	for _, points := range lines {
-		if len(points) == 0 {
-			continue
-		}
-		sorted := slices.Sorted(slices.Values(points))
-		usual, peak = max(usual, sorted[(len(sorted)-1)*9/10]), max(peak, sorted[len(sorted)-1])
-	}
-	if usual > 0 && peak/burst > usual {
-		return 2 * usual, peak
-	}
-	return peak, peak
 }
 
 // meansOf divides samples into groups, and returns the mean of each group. step is the number of intervals in a group. Each
@@ -184,7 +152,7 @@ func pathOf(points []point, over span, now, top int64) string {
 		path = append(path, command)
 		path = strconv.AppendInt(path, max(int64(over.samples/over.step)-(now-p.at)/int64(over.step), 0), 10)
 		path = append(path, ' ')
-		path = strconv.AppendInt(path, chartHeight-int64(float64(min(p.value, top))*chartHeight/float64(top)), 10)
+		path = strconv.AppendInt(path, chartHeight-int64(float64(p.value)*chartHeight/float64(top)), 10)
 		if begins(i) && begins(i+1) {
 			path = append(path, "h-1"...) // a line needs two points
 		}

@@ -2,7 +2,6 @@ package console
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,22 +10,14 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-func TestShortBurstDoesNotFlattenChart(t *testing.T) {
-	quiet := slices.Repeat([]int64{85}, 20)
-	for name, c := range map[string]struct {
-		lines     [][]int64
-		top, peak int64
-	}{
-		"the traffic is even":         {[][]int64{quiet}, 85, 85},
-		"a short burst at the start":  {[][]int64{append([]int64{84_082}, quiet...)}, 170, 84_082},
-		"the second line has a burst": {[][]int64{quiet, append([]int64{84_082}, quiet...)}, 170, 84_082},
-		"the burst is a long one":     {[][]int64{append(slices.Repeat([]int64{84_082}, 10), quiet...)}, 84_082, 84_082},
-		"a burst, then no traffic":    {[][]int64{append([]int64{84_082}, make([]int64, 20)...)}, 84_082, 84_082},
-		"nothing has happened":        {[][]int64{nil, make([]int64, 20)}, 1, 1},
-	} {
-		if top, peak := scaleOf(c.lines); top != c.top || peak != c.peak {
-			t.Errorf("%s: upper edge and largest value = %d and %d, want %d and %d", name, top, peak, c.top, c.peak)
-		}
+func TestScaleIncludesShortPeak(t *testing.T) {
+	var quiet, burst curve
+	for at := range int64(30) {
+		quiet.points, burst.points = append(quiet.points, point{at, 8}), append(burst.points, point{at, 8})
+	}
+	burst.points[3].value = 271
+	if got, want := drawChart("", "", inNumbers, quiet, burst).Scale, [3]string{"300", "150", "0"}; got != want {
+		t.Errorf("scale for a peak of 271 = %q, want %q", got, want)
 	}
 }
 

@@ -374,7 +374,7 @@ func TestPagesSayWhatHappensIfBrokerFails(t *testing.T) {
 	broker.next = wire.Outlook{Topic: "orders", Broker: 1, Leader: 2, State: wire.StateWarning, Text: "Broker 2 leads next, but producers wait."}
 	broker.diagnosis.Outlooks = []wire.Outlook{broker.next}
 	address := serve(t, broker)
-	const next = `<a class="risk" href="/explain?topic=orders&amp;partition=0" title="Broker 2 leads next, but producers wait.">broker 2 leads, acks=all fails</a>`
+	const next = `<a href="/explain?topic=orders&amp;partition=0" title="Broker 2 leads next, but producers wait.">broker 2 would lead, acks=all would fail</a>`
 	for path, wants := range map[string][]string{
 		"/topics/orders":                    {next},
 		"/brokers/1":                        {"If broker 1 fails now", "Clients cannot use some partitions.", next},

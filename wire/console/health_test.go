@@ -40,3 +40,16 @@ func TestHealthyClusterNeverHasColourOfUnhealthyOne(t *testing.T) {
 		t.Errorf("overview of an unhealthy cluster lacks the colour of a problem:\n%s", body)
 	}
 }
+
+func TestPagesOfSingleBrokerQualifyRiskAndLag(t *testing.T) {
+	broker := newFakeBroker()
+	broker.group.Group.Group = "billing"
+	broker.report.Health = wire.ClusterHealth{Healthy: true, Reasons: []string{"the failure of one broker can interrupt the cluster"}}
+	broker.next = wire.Outlook{State: wire.StateProblem, Topic: "orders", Text: "No other replica can lead."}
+	address := "http://" + serve(t, broker)
+	if _, _, body := get(t, request(t, http.MethodGet, address)); strings.Count(body, "can interrupt") != 1 {
+		t.Errorf("overview = %s\nwant the risk once", body)
+	}
+	_, _, body := get(t, request(t, http.MethodGet, address+"/topics/orders"))
+	wantTexts(t, "page of the topic", body, ">would be offline<", ">The lag does not count partitions without a committed offset.")
+}

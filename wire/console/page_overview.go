@@ -83,7 +83,7 @@ func noteHealth(h *wire.ClusterHealth) healthNote {
 	case !h.Healthy:
 		n.Class, n.Sentence = "warn", "The cluster works, but it is not healthy."
 	case h.MayLose == 0:
-		n.Sentence = "The cluster is healthy, but the failure of one broker can interrupt it."
+		n.Sentence = "The cluster is healthy, but not fault-tolerant." // the reason says what that means
 	case h.MayLose == 1:
 		n.Sentence = "The cluster is healthy, and survives the failure of any broker."
 	default:

@@ -37,7 +37,7 @@ func (c *Console) groupTrend(r *http.Request, page *groupPage) trend {
 	if page.Group.LeftOut == 0 && !slices.ContainsFunc(page.Group.Partitions, func(p wire.PartitionProgress) bool { return p.Err != nil }) {
 		lag.points = append(lag.points, point{now, page.Lag})
 	}
-	return trend{[]chart{drawChart("Lag in records", "records that the group has not committed", inNumbers, wholeScale, lag)}, t.Missing}
+	return trend{[]chart{drawChart("Lag in records", "records that the group has not committed", inNumbers, lag)}, t.Missing}
 }
 
 // readsHiddenTopic reports whether a group has committed offsets in a topic that the visitor may not see.
