@@ -87,7 +87,7 @@ func (c *Config) unusable(err error) Concern {
 }
 
 // name returns the files of a store, or its setting if it has none.
-func (s *Store) name() string { return cmp.Or(strings.Join(s.Files, ","), s.Setting) }
+func (s *Store) name() string { return cmp.Or(strings.Join(s.Files, " with "), s.Setting) }
 
 // expiryOf says when a certificate expires. It returns false if it is too early to tell the operator.
 func expiryOf(c *x509.Certificate, notice time.Duration, now time.Time) (string, bool) {

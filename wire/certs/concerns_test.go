@@ -92,3 +92,9 @@ func TestExpiringAuthorityIsConcernUnlessReplacedOrOneOfMany(t *testing.T) {
 		expectConcern(t, "about an authority "+name, source.Concerns(), c.want, c.urgent)
 	}
 }
+
+func TestConcernNamesFilesOfStoreSeparately(t *testing.T) {
+	w := newWatched(t)
+	w.now = w.Expires().Add(-time.Hour)
+	expectConcern(t, "an hour before the expiry", w.Concerns(), w.cert+" with "+w.key+" expires on", true)
+}
