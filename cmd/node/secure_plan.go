@@ -157,7 +157,19 @@ func PlanNewBroker(config map[string]string, addresses []string, host string, au
 	if _, port, err := net.SplitHostPort(moved[KeyCluster]); err == nil {
 		same = append(same, Setting{Key: KeyClusterAdvertise, Value: net.JoinHostPort(host, port)})
 	}
-	return plan, same, err
+	return plan, append(same, ownAdminPort(moved, taken)...), err
+}
+
+// ownAdminPort returns a setting for the admin port of a new broker, if another broker has the default port. Without the
+// setting, the new broker would take that port whenever it starts first.
+func ownAdminPort(config map[string]string, taken []uint16) []Setting {
+	host, usual, _ := splitAddress(DefaultConfig().Admin) // the default is valid
+	own, _ := ConfiguredPorts(config)
+	port, ok := freePort(usual, slices.Concat(own, taken))
+	if !ok || !slices.Contains(taken, usual) {
+		return nil
+	}
+	return []Setting{{Key: KeyAdmin, Value: net.JoinHostPort(host, strconv.Itoa(int(port)))}}
 }
 
 // protectionOf returns a configuration with the settings that decide which ports of a running broker are open.

@@ -144,3 +144,18 @@ func TestPlanSecurityFailsWithoutPortForNewListener(t *testing.T) {
 		}
 	}
 }
+
+func TestNewBrokerLeavesDefaultAdminPortToPresentBroker(t *testing.T) {
+	for want, taken := range map[string][]uint16{"127.0.0.1:9646": {9092, 9644, 9645}, "": {9092, 9700}} {
+		_, settings, err := PlanNewBroker(map[string]string{}, []string{"127.0.0.1"}, "host1", false, taken...)
+		var got string
+		for _, s := range settings {
+			if s.Key == KeyAdmin {
+				got = s.Value
+			}
+		}
+		if err != nil || got != want {
+			t.Errorf("%s beside the ports %v = %q, %v; want %q", KeyAdmin, taken, got, err, want)
+		}
+	}
+}
