@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"strconv"
 	"time"
 
@@ -15,12 +16,18 @@ type boundary struct {
 	timestamp int64       // milliseconds since 1970, or client.Latest
 }
 
-// parseBoundary parses the value of a flag: an offset, a time, or the word "end".
-func parseBoundary(flag, text string, now time.Time) (*boundary, error) {
+// timestampLike is the smallest number that is more likely a timestamp than an offset: September 2001, in milliseconds.
+const timestampLike = 1_000_000_000_000
+
+// parseBoundary parses the value of a flag: an offset, a time, or the word "end". It notes an offset that looks like a time.
+func parseBoundary(ctx context.Context, flag, text string, now time.Time) (*boundary, error) {
 	if text == "end" {
 		return &boundary{offset: wire.NoOffset, timestamp: client.Latest}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if n >= timestampLike {
+			note(ctx, "--%[1]s %[2]d is taken as an offset; for milliseconds since 1970, write --%[1]s @%[2]d", flag, n)
+		}
 		if n >= 0 {
 			return &boundary{offset: wire.Offset(n)}, nil
 		}

@@ -42,6 +42,7 @@ func TestUntilEndsBeforeOffsetOrTime(t *testing.T) {
 	}
 	checkCommands(t, bootstrap, []commandCase{
 		{"consume t --until=", exitUsage, "write an offset"},
+		{"consume t --until=1798406640000", exitDone, "write --until @1798406640000"},
 		{"consume t --until=-5", exitUsage, "write an offset"},
 		{"consume t --where=price", exitUsage, "quotes"},
 	})

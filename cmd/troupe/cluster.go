@@ -170,7 +170,7 @@ a rack. Warnings change neither the exit code nor what --wait waits for.`,
 		defer func() { _ = c.Close() }() // the command has ended, so an error does not matter
 		var enough func(*client.Health) bool
 		if wait {
-			enough = survivesFailure
+			enough = announcedSurvival(std, timeout)
 		}
 		health, ready, err := askHealth(cmd.Context(), std, c, enough, timeout)
 		if err != nil {
@@ -199,6 +199,22 @@ a rack. Warnings change neither the exit code nor what --wait waits for.`,
 }
 
 func survivesFailure(h *client.Health) bool { return h.Healthy && h.MayLose > 0 }
+
+// announcedSurvival returns a condition like survivesFailure that says on stderr what the command waits for. It does so once
+// for an unhealthy cluster, and once with advice for a healthy one, where waiting alone rarely helps.
+func announcedSurvival(std streams, timeout time.Duration) func(*client.Health) bool {
+	announced := make(map[bool]bool) // by Health.Healthy
+	return func(h *client.Health) bool {
+		if !survivesFailure(h) && !announced[h.Healthy] {
+			announced[h.Healthy] = true
+			reportLine(std.err, fmt.Sprintf("waiting up to %s for a healthy, fault-tolerant cluster; now, %s", timeout, printable(firstReason(h))))
+			if h.Healthy && h.Advice != "" {
+				reportLine(std.err, "if this lasts: "+printable(h.Advice))
+			}
+		}
+		return survivesFailure(h)
+	}
+}
 
 // askHealth returns the health of the cluster. If the function enough is nil, askHealth asks once, and the second result
 // says whether the cluster is healthy. Otherwise askHealth repeats the request until enough returns true or the timeout has
@@ -242,7 +258,7 @@ func printHealth(cmd *cobra.Command, health *client.Health) error {
 	case health.Healthy && health.MayLose > 0:
 		fmt.Fprintf(&out, "healthy; survives the failure of any %s\n", plural(int64(health.MayLose), "broker"))
 	case health.Healthy:
-		out.WriteString("healthy, but the failure of one broker can interrupt the cluster\n")
+		out.WriteString("healthy, but not fault-tolerant\n") // the first reason says what that means
 	case health.Offline == 0 && health.UnderReplicated == 0:
 		out.WriteString("not healthy\n") // the reasons concern brokers, not partitions
 	default:

@@ -33,3 +33,10 @@ func TestHealthSaysThatClusterSurvivesLossOfRack(t *testing.T) {
 		t.Errorf("printHealth wrote %q, %v; want it to end with %q", out.String(), err, want)
 	}
 }
+
+func TestNewClusterIsAdvisedToWaitOnlyIfItCanSurviveFailure(t *testing.T) {
+	t.Setenv(bootstrapVariable, "")
+	for hosts, want := range map[string]string{"127.0.0.1,127.0.0.2": "health --command-config", "127.0.0.1,127.0.0.2,127.0.0.3": "health --wait"} {
+		expectOutput(t, exitDone, want, "cluster", "secure", "--new-cluster", hosts, "--dir", t.TempDir()+"/new")
+	}
+}

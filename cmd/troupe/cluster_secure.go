@@ -378,7 +378,7 @@ func (s *securing) printSteps(cmd *cobra.Command, created string, applies bool) 
 	}
 	if !s.ownUsers {
 		login = fmt.Sprintf(`
-   Now the command troupe needs the new listener, too. Add to each command, such as troupe cluster health --wait:
+   Now the command troupe needs the new listener, too. Add to each command, such as troupe cluster health:
      %s`, s.loginHint(cmp.Or(example.plan.Address, "HOST:PORT")))
 	}
 	_, err := fmt.Fprintf(out, `
@@ -387,7 +387,8 @@ func (s *securing) printSteps(cmd *cobra.Command, created string, applies bool) 
    or do it yourself: copy the directory of each broker to its machine, %[1]s to %[2]s, and so on.
    Before each start, append the new settings to the configuration file of the broker:
      cat %[3]s >> server.properties
-   After each start, wait until the cluster is healthy: troupe cluster health --wait
+   After each start, repeat "troupe cluster health" until it says "healthy". With at least three brokers, and three
+   replicas of every topic, "troupe cluster health --wait" waits for you.
 2. %[4]s
 3. Close the open ports: add --close to the command of step 1, or restart the brokers yourself, now with
      cat %[5]s >> server.properties%[6]s

@@ -112,15 +112,18 @@ func (r *rollout) settingsFile() string {
 	return bothFile
 }
 
+// minTolerantBrokers is the size of the smallest cluster that has a majority while one broker restarts.
+const minTolerantBrokers = 3
+
 // survivalTimeout limits how long awaitReady waits until the cluster could survive the failure of a broker.
 const survivalTimeout = time.Minute
 
 // awaitReady waits until the cluster is ready for the first restart. If a restart will make clients wait, awaitReady
 // returns the reason: for example, there is only one broker. Otherwise it returns "".
 func (r *rollout) awaitReady(ctx context.Context, std streams, c *client.Client, brokers int) (interrupts string, err error) {
-	const majority = 3 // smaller clusters have no majority while one broker restarts
-	if brokers >= majority {
-		health, ready, err := askHealth(ctx, std, c, survivesFailure, min(survivalTimeout, r.timeout))
+	if brokers >= minTolerantBrokers {
+		timeout := min(survivalTimeout, r.timeout)
+		health, ready, err := askHealth(ctx, std, c, announcedSurvival(std, timeout), timeout)
 		if err != nil || ready {
 			return "", explain(err, "")
 		}

@@ -99,15 +99,18 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string) error {
 			return err
 		}
 	}
-	first := &s.brokers[0]
+	first, flags := &s.brokers[0], s.loginHint(clients[0])
+	if len(s.brokers) >= minTolerantBrokers {
+		flags = "--wait " + flags
+	}
 	_, err = fmt.Fprintf(out, `%[1]s: created, with a directory for each broker
 
 1. Copy the directory of each broker to its machine, %[2]s to %[3]s, and so on.
 2. Start each broker:
      troupe broker --data /var/lib/troupe --config %[4]s
 3. Log in as the user %[5]s, who may do everything:
-     troupe cluster health --wait %[6]s
-`, s.dir, s.directory(first), s.install, s.installed(first, serverFile), s.user, s.loginHint(clients[0]))
+     troupe cluster health %[6]s
+`, s.dir, s.directory(first), s.install, s.installed(first, serverFile), s.user, flags)
 	return err
 }
 

@@ -153,8 +153,12 @@ func TestSingleBrokerIsHealthyButItsFailureInterruptsCluster(t *testing.T) {
 		t.Errorf("health of a single broker = %+v, want healthy, and may_lose 0", h)
 	}
 	got := inProcess(t, "", "cluster", "health", "--wait", "--timeout=300ms", bootstrap)
-	if got.code != exitFailed || !strings.Contains(got.out, "the failure of one broker can interrupt the cluster: the metadata log has 1 voter") {
+	if got.code != exitFailed || !strings.Contains(got.out, "the failure of one broker can interrupt the cluster: the metadata log has 1 voter,") {
 		t.Errorf("health --wait of a single broker: exit code = %d, output = %s%s, want a failure with the reason", got.code, got.out, got.err)
+	}
+	checkStderr(t, got, exitFailed, "waiting up to 300ms for a healthy, fault-tolerant cluster", "1 voter,", "run three brokers")
+	if strings.Count(got.out, "can interrupt") != 1 || strings.Count(got.err, "run three brokers") != 1 {
+		t.Errorf("health --wait of a single broker = %s%s, want the risk and the advice once", got.out, got.err)
 	}
 }
 

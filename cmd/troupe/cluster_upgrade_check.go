@@ -106,7 +106,11 @@ variables KAFKA_* and TROUPE_* of this shell count as part of that file; for var
 		if err := reportFindings(cmd, asJSON, []string{partCluster}, found, nil); err != nil || asJSON {
 			return err
 		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), `next: restart each broker with the new version, and run "troupe cluster health --wait" after each of them`)
+		check := "troupe cluster health"
+		if u.MayLose > 0 { // otherwise, --wait cannot succeed
+			check += " --wait"
+		}
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "next: restart each broker with the new version, and run %q after each of them\n", check)
 		return err
 	}
 	return cmd

@@ -2,7 +2,10 @@ package main
 
 import (
 	"cmp"
+	"fmt"
+	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -41,17 +44,36 @@ func (c *commandConfig) supplyBootstrap() {
 	if flag == nil || flag.Hidden || c.flags.Changed(flagBootstrap) || os.Getenv(bootstrapVariable) != "" {
 		return
 	}
+	if addresses, err := c.servers(); err != nil {
+		c.err = usagef("%s: %w; correct it, or give --bootstrap", flag.Value, err)
+	} else if len(addresses) > 0 {
+		c.err = c.flags.Set(flagBootstrap, strings.Join(addresses, ","))
+	}
+}
+
+// servers returns the addresses in bootstrap.servers.
+func (c *commandConfig) servers() ([]string, error) {
 	settings, _ := c.read() // empty after an error
 	addresses := strings.Fields(strings.ReplaceAll(settings["bootstrap.servers"], ",", " "))
 	for i, entry := range addresses {
 		parts := sourceAddress.FindStringSubmatch(entry)
 		if parts == nil { // the entry may have a password, so the error does not repeat it
-			c.err = usagef("%s: address %d in bootstrap.servers is not host:port; correct it, or give --bootstrap", flag.Value, i+1)
-			return
+			return nil, fmt.Errorf("address %d in bootstrap.servers is not host:port", i+1)
 		}
 		addresses[i] = parts[2] + ":" + cmp.Or(parts[3], defaultPort) // like Kafka's clients, ignore a prefix such as SASL_SSL://
 	}
-	if len(addresses) > 0 {
-		c.err = c.flags.Set(flagBootstrap, strings.Join(addresses, ","))
+	return addresses, nil
+}
+
+// noteOverride tells the user if TROUPE_BOOTSTRAP names none of the brokers in a file that the command line names.
+func (c *commandConfig) noteOverride(stderr io.Writer) {
+	used, err := parseBootstrap(os.Getenv(bootstrapVariable))
+	if err != nil || !c.flags.Changed(flagCommandConfig) || c.flags.Changed(flagBootstrap) {
+		return
+	}
+	ignored, err := c.servers()
+	if err != nil || len(ignored) > 0 && !slices.ContainsFunc(used, func(address string) bool { return slices.Contains(ignored, address) }) {
+		reportLine(stderr, printable(fmt.Sprintf("troupe: %s=%s overrides bootstrap.servers in %s; unset the variable to use the brokers of the file",
+			bootstrapVariable, strings.Join(used, ","), c.flags.Lookup(flagCommandConfig).Value)))
 	}
 }

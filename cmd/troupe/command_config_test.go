@@ -41,6 +41,14 @@ func TestBrokersComeFromFlagThenEnvironmentThenCommandConfig(t *testing.T) {
 	expectOutput(t, exitDone, "of-file", "topic", "list")
 	t.Setenv(bootstrapVariable, variable)
 	expectOutput(t, exitDone, "of-variable", "topic", "list", "--command-config", file)
+	for args, want := range map[string]bool{
+		file: true, file + " -b " + flag: false, writeFile(t, "bootstrap.servers="+flag+","+variable): false, writeFile(t, "client.id=a"): false,
+	} {
+		got := inProcess(t, "", strings.Fields("topic list --command-config "+args)...)
+		if got.code != exitDone || strings.Contains(got.err, variable+" overrides bootstrap.servers") != want {
+			t.Errorf("with %s: exit code = %d, stderr = %q, want 0 and a note = %t", args, got.code, got.err, want)
+		}
+	}
 	expectOutput(t, exitDone, "--bootstrap 127.0.0.1:9093 --command-config", "cluster", "secure", "--new-cluster", "127.0.0.1", "--dir", t.TempDir()+"/new")
 }
 

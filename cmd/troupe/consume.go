@@ -191,7 +191,7 @@ func (f *consumeFlags) parseUntil(cmd *cobra.Command, now time.Time) (*boundary,
 	if f.start == (startFlags{}) {
 		f.start.fromBeginning = true
 	}
-	until, err := parseBoundary("until", f.until, now)
+	until, err := parseBoundary(cmd.Context(), "until", f.until, now)
 	if err == nil && until.timestamp > now.UnixMilli() {
 		note(cmd.Context(), "--until %s is in the future; consume reads the records that exist now, and does not wait", f.until)
 	}

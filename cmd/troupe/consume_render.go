@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -36,8 +38,9 @@ type renderer struct {
 
 	compared   int64          // number of values that the filters have seen
 	unseen     []jsonl.Filter // filters whose field no value has had
-	unreadable int64          // number of records that could not be decoded or compared
-	reports    map[string]int // number of reported records by cause
+	unreadable tally          // records that could not be decoded or compared
+	uncompared tally          // records whose values the filters could not see
+	unnamed    int64          // number of unreadable records that stderr does not name
 
 	key, value []byte // memory for decoded parts
 	headers    []record.RecordHeader
@@ -46,7 +49,7 @@ type renderer struct {
 // renderer returns the renderer for the flags.
 func (f *consumeFlags) renderer(cmd *cobra.Command, stderr io.Writer) (_ *renderer, err error) {
 	r := &renderer{
-		showsKey: f.json || strings.Contains(f.format, "%k"), keepsUndecodable: f.group != "", stderr: stderr, reports: make(map[string]int),
+		showsKey: f.json || strings.Contains(f.format, "%k"), keepsUndecodable: f.group != "", stderr: stderr,
 	}
 	switch {
 	case f.json && f.format != "":
@@ -92,7 +95,7 @@ func (r *renderer) render(ctx context.Context, dst []byte, rec *client.Record) (
 	if value.Error != "" && ctx.Err() == nil {
 		r.report(rec, "cannot decode the value: "+value.Error)
 	}
-	if len(r.filters) > 0 && !r.matches(rec, &value) {
+	if len(r.filters) > 0 && !r.matches(ctx, rec, &value) {
 		return dst, false
 	}
 	if decodes && r.showsKey {
@@ -135,9 +138,12 @@ func partText(p *jsonl.Part) []byte {
 }
 
 // matches reports whether a value meets all filters.
-func (r *renderer) matches(rec *client.Record, value *jsonl.Part) bool {
+func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl.Part) bool {
 	switch {
 	case value.Error != "":
+		if ctx.Err() == nil {
+			r.uncompared.add(value.Error)
+		}
 		return r.keepsUndecodable
 	case value.Bytes == nil:
 		return false // a tombstone has no fields
@@ -148,6 +154,7 @@ func (r *renderer) matches(rec *client.Record, value *jsonl.Part) bool {
 			value.Error = cause
 		}
 		r.report(rec, cause)
+		r.uncompared.add(cause)
 		return value.Error != "" && r.keepsUndecodable
 	}
 	document := partText(value)
@@ -158,32 +165,57 @@ func (r *renderer) matches(rec *client.Record, value *jsonl.Part) bool {
 
 // report counts an unreadable record, and names it on stderr within the limits.
 func (r *renderer) report(rec *client.Record, cause string) {
-	r.unreadable++
-	reported, known := r.reports[cause]
-	if reported == maxReportsOfCause || !known && len(r.reports) == maxReportedCauses {
+	if n := r.unreadable.add(cause); n == 0 || n > maxReportsOfCause {
+		r.unnamed++
 		return
 	}
-	r.reports[cause]++
 	r.note("%v at offset %d: %s", partitionRef{rec.Topic, rec.Partition}, rec.Offset, cause)
 }
 
 // summarize writes to stderr what the output alone does not show.
 func (r *renderer) summarize() {
-	unnamed := r.unreadable
-	for _, reported := range r.reports {
-		unnamed -= int64(reported)
+	if r.unnamed > 0 {
+		r.note("%s not named here; --json without --where shows them all", plural(r.unnamed, "more record"))
 	}
-	if unnamed > 0 {
-		r.note("%s could not be read as JSON; --json without --where shows them all", plural(unnamed, "more record"))
+	if r.compared > 0 {
+		for _, filter := range r.unseen {
+			r.note("--where: no value has the field %s (%s compared)", filter.Field(), plural(r.compared, "record"))
+		}
 	}
-	if r.compared == 0 {
-		return
-	}
-	for _, filter := range r.unseen {
-		r.note("--where: no value has the field %s (%s compared)", filter.Field(), plural(r.compared, "record"))
+	if r.uncompared.all > 0 {
+		r.note("--where: %s", r.uncompared.describe("not compared"))
+	} else if r.unnamed > 0 {
+		r.note("%s", r.unreadable.describe("not decoded"))
 	}
 }
 
 func (r *renderer) note(format string, args ...any) {
 	reportLine(r.stderr, "troupe: "+printable(fmt.Sprintf(format, args...)))
+}
+
+// tally counts records, in all and for each of the first maxReportedCauses causes.
+type tally struct {
+	all     int64
+	byCause map[string]int64
+}
+
+// add counts a record. It returns the number of records with this cause, or 0 if there is no room for the cause.
+func (t *tally) add(cause string) int64 {
+	if t.byCause == nil {
+		t.byCause = make(map[string]int64)
+	}
+	t.all++
+	if t.byCause[cause] > 0 || len(t.byCause) < maxReportedCauses {
+		t.byCause[cause]++
+	}
+	return t.byCause[cause]
+}
+
+// describe returns the number of records with their outcome and the most frequent cause. The tally must not be empty.
+func (t *tally) describe(outcome string) string {
+	cause := slices.MaxFunc(slices.Sorted(maps.Keys(t.byCause)), func(a, b string) int { return cmp.Compare(t.byCause[a], t.byCause[b]) })
+	if n := t.byCause[cause]; n < t.all {
+		outcome += "; the cause for " + grouped(n) + " of them"
+	}
+	return plural(t.all, "record") + " " + outcome + ": " + cause
 }

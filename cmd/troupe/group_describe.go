@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,7 +29,7 @@ type groupJSON struct {
 	Members     []groupMemberJSON    `json:"members"`
 	Partitions  []groupPartitionJSON `json:"partitions"`
 
-	uncounted string // sentence about the records that the lag leaves out, or ""
+	progress []wire.PartitionProgress // source of Partitions
 }
 
 type groupMemberJSON struct {
@@ -94,7 +95,7 @@ the age of the oldest record that the group has not committed. Without a name, d
 As in Kafka's tool, the lag counts every offset up to the end, including records that were deleted before the group
 read them. Describe writes the number of these records to stderr. If the group has to wait for open transactions,
 describe lists these transactions on stderr, too. A partition without a committed offset has no lag, and has a line
-only while a member owns it. "troupe explain group" counts the records of all such partitions.
+only while a member owns it. Describe counts the records of all such partitions on stderr.
 
 With --members it shows the members. A static member that has stopped is shown as away while the group keeps its
 partitions. With --state it shows the state of the group itself. In JSON, current_offset, lag and
@@ -137,9 +138,7 @@ func (v groupViews) print(ctx context.Context, cmd *cobra.Command, c *client.Cli
 		}
 		noteMembers(cmd.ErrOrStderr(), &groups[i])
 		noteDeleted(cmd.ErrOrStderr(), &groups[i])
-		if g := &groups[i]; g.uncounted != "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "group %s: %s\n", printable(g.Group), printable(g.uncounted))
-		}
+		noteUncounted(ctx, cmd.ErrOrStderr(), c, &groups[i])
 		noteWaits(cmd.ErrOrStderr(), &groups[i])
 		if err := v.printGroup(cmd, &groups[i]); err != nil {
 			return err
@@ -178,7 +177,7 @@ func describeGroup(ctx context.Context, c *client.Client, name string) (*groupJS
 	if err := addLag(ctx, c, partitions); err != nil {
 		return nil, err
 	}
-	group.uncounted = rules.Uncounted(partitions)
+	group.progress = partitions
 	for i := range partitions {
 		group.Partitions = append(group.Partitions, newGroupPartitionJSON(&partitions[i]))
 	}
@@ -234,6 +233,25 @@ func newTopicPartitions(topics []wire.NamedPartitions) []topicPartitionJSON {
 		shown = append(shown, topicPartitionJSON{t.Topic, append([]int32{}, t.Partitions...)})
 	}
 	return shown
+}
+
+// noteUncounted notes on stderr the records in the topics of a group that its lag leaves out.
+func noteUncounted(ctx context.Context, out io.Writer, c *client.Client, group *groupJSON) {
+	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
+	defer cancel()
+	others := rules.Unlisted(group.progress, func(topic string) int32 {
+		count, _ := partitionCount(ctx, c, topic) // 0 for a deleted topic
+		return count
+	}, math.MaxInt)
+	sentence := "The lag does not count partitions without a committed offset."
+	if len(others) == 0 || addLag(ctx, c, others) == nil {
+		all := slices.Concat(group.progress, others)
+		rules.SortProgress(all)
+		sentence = rules.Uncounted(all)
+	}
+	if sentence != "" {
+		fmt.Fprintf(out, "group %s: %s\n", printable(group.Group), printable(sentence))
+	}
 }
 
 // noteMembers notes on stderr that a group has no members, or that static members have stopped.

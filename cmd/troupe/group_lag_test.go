@@ -48,6 +48,7 @@ func TestGroupDescribeNotesRecordsThatLagDoesNotCount(t *testing.T) {
 	slow.Test(t)
 	bootstrap := brokerWithTimes(t)
 	must(t, "", "group", "reset", "g", "--topic=t:0", "--to-offset=0", "--yes", bootstrap)
+	checkStderr(t, inProcess(t, "", "group", "describe", "g", bootstrap), exitDone, "no active members", "does not count 3 records in t/1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	c, err := connect(ctx, strings.TrimPrefix(bootstrap, "--bootstrap="))

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"regexp"
@@ -66,12 +67,15 @@ type securedKey struct{}
 // withLogin also sets --bootstrap, if the brokers come from --command-config.
 func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	if std == nil {
-		std = &streams{in: strings.NewReader("")}
+		std = &streams{in: strings.NewReader(""), err: io.Discard}
 	}
 	config := &commandConfig{flags: cmd.Flags()}
 	config.supplyBootstrap()
 	ctx := context.WithValue(cmd.Context(), commandConfigKey{}, config)
-	return context.WithValue(ctx, securedKey{}, sync.OnceValues(func() (secured, error) { return readLogin(cmd, *std, config) }))
+	return context.WithValue(ctx, securedKey{}, sync.OnceValues(func() (secured, error) {
+		config.noteOverride(std.err)
+		return readLogin(cmd, *std, config)
+	}))
 }
 
 // secure adds TLS and the user to the configuration of a client.

@@ -74,7 +74,8 @@ func TestUndecodableRecordIsNamedAndDoesNotEndConsume(t *testing.T) {
 	must(t, `{"id":1} {"id":2}`, "produce", "t", remote, bootstrap)
 	const match = `{"id":2,"note":""}` + "\n"
 	got := inProcess(t, "", "consume", "t", "--until=end", "--where=id=2", remote, bootstrap)
-	checkStderr(t, got, exitDone, "t/0 at offset 12: cannot decode the value", "offset 13: cannot decode the value: it has no schema id", "2 more records")
+	checkStderr(t, got, exitDone, "t/0 at offset 12: cannot decode the value", "offset 13: cannot decode the value: it has no schema id", "2 more records",
+		"14 records not compared; the cause for 12 of them")
 	if got.out != match {
 		t.Errorf("matches = %q, want %q", got.out, match)
 	}
@@ -115,4 +116,18 @@ func TestGroupWithoutSchemaDoesNotCommitEncodedRecordsUnseen(t *testing.T) {
 	must(t, "text\n\x00\x00\x00\x00\x01\x0e\n", "produce", "t", bootstrap)
 	checkValues(t, bootstrap, "--where=id=7", "")
 	checkValues(t, bootstrap, "--where=id=7 --group=g", `"\u0000\u0000\u0000\u0000\u0001\u000e"`)
+}
+
+func TestLastLineNamesRegistryThatIsDown(t *testing.T) {
+	slow.Test(t)
+	bootstrap := brokerWithTopic(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	defer server.Close()
+	must(t, strings.Repeat(string(schematest.Prefix(1, 0))+"\n", 15), "produce", "t", bootstrap)
+	for flag, want := range map[string]string{"--where=id=2": "15 records not compared: ", "--json": "15 records not decoded: "} {
+		got := inProcess(t, "", "consume", "t", "--until=end", flag, "--schema-registry", server.URL, bootstrap)
+		if _, cause, _ := strings.Cut(got.err, want); !strings.Contains(cause, "registry") || strings.Count(cause, "\n") != 1 {
+			t.Errorf("stderr with %s = %s\nwant %q and the registry in the last line", flag, got.err, want)
+		}
+	}
 }

@@ -64,7 +64,7 @@ func newTopicTrim(std streams, bootstrap *string) *cobra.Command {
 	yesFlag(set, &flags.yes)
 	jsonFlag(cmd, &flags.json)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		before, err := parseBoundary("before", flags.before, std.now())
+		before, err := parseBoundary(cmd.Context(), "before", flags.before, std.now())
 		switch {
 		case flags.before == "":
 			return usagef("--before is missing: give the first offset to keep, a time such as -7d, or the word end")
