@@ -12,7 +12,8 @@ func (img *Image) ValidateUnregister(id wire.BrokerID) error {
 	}
 	for t, p := range img.hosted(id) {
 		if err := img.ValidateRemoval(id); err != nil {
-			return wire.Errorf(wire.InvalidRequest, "broker %d still has replicas, and they cannot move: %s; start another broker first", id, wire.Sentence(err))
+			return wire.Errorf(wire.InvalidRequest, "broker %d still has replicas, and they cannot move: %s; start another broker first",
+				id, wire.Sentence(err))
 		}
 		return wire.Errorf(wire.InvalidRequest, "broker %d still has replicas, for example of %s-%d: reassign them to other brokers first, "+
 			"or run \"troupe cluster remove-broker %[1]d\", which moves them", id, t.name, p.number)
