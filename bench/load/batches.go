@@ -209,14 +209,17 @@ func sampleBatches(ctx context.Context, _ client, s *system, w workload) (sample
 	return sample{map[quantity]float64{produceRate: r.perSecond(), produceCPU: r.cpuPerMB(), produceCPUBatch: r.cpuPerBatch()}, r.cost.Disturbance()}, nil
 }
 
-// fetcher reads the first partition of a topic. It looks only at the headers of the batches, so it needs little
+// fetcher reads one partition of a topic, by default the first. It looks only at the headers of the batches, so it needs little
 // CPU time.
 type fetcher struct {
-	conn   net.Conn
-	in     *bufio.Reader
-	topic  string
-	next   int64 // offset of the next record
-	answer []byte
+	conn      net.Conn
+	in        *bufio.Reader
+	topic     string
+	partition int32
+	maxBytes  int32                    // limit of each fetch
+	next      int64                    // offset of the next record
+	each      func(batch []byte) error // gets each fetched batch; may be nil
+	answer    []byte
 }
 
 func newFetcher(ctx context.Context, address, topic string) (*fetcher, error) {
@@ -224,16 +227,16 @@ func newFetcher(ctx context.Context, address, topic string) (*fetcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fetcher{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), topic: topic}, nil
+	return &fetcher{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), topic: topic, maxBytes: 1 << 20}, nil
 }
 
 func (f *fetcher) close() { _ = f.conn.Close() } // the records are no longer needed
 
 var errNoRecords = errors.New("there are no more records")
 
-// fetch reads up to 1 MiB of records, and returns the number of bytes. It returns an error if there are no more records.
+// fetch reads up to f.maxBytes of records, and returns the number of bytes. It returns an error if there are no more records.
 func (f *fetcher) fetch() (bytes int, err error) {
-	if _, err := f.conn.Write(fetchRequest(f.topic, f.next)); err != nil {
+	if _, err := f.conn.Write(f.request()); err != nil {
 		return 0, err
 	}
 	if f.answer, err = readAnswer(f.in, f.answer); err != nil {
@@ -248,9 +251,12 @@ func (f *fetcher) fetch() (bytes int, err error) {
 	}
 	bytes = len(records)
 	for len(records) > 0 {
-		h, _, rest, err := record.Next(records)
+		h, batch, rest, err := record.Next(records)
 		if errors.Is(err, record.ErrTruncated) {
 			break // a fetch may end inside a batch
+		}
+		if err == nil && f.each != nil {
+			err = f.each(batch)
 		}
 		if err != nil {
 			return 0, err
@@ -260,13 +266,13 @@ func (f *fetcher) fetch() (bytes int, err error) {
 	return bytes, nil
 }
 
-func fetchRequest(topic string, offset int64) []byte {
+func (f *fetcher) request() []byte {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes = offset, 1<<20
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = f.partition, f.next, f.maxBytes
 	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	t.Topic, t.Partitions = f.topic, append(t.Partitions, p)
 	q := kmsg.NewPtrFetchRequest()
-	q.Version, q.MaxWaitMillis, q.MinBytes, q.MaxBytes, q.Topics = 11, 500, 1, 1<<20, append(q.Topics, t)
+	q.Version, q.MaxWaitMillis, q.MinBytes, q.MaxBytes, q.Topics = 11, 500, 1, f.maxBytes, append(q.Topics, t)
 	return kmsg.NewRequestFormatter().AppendRequest(nil, q, 0)
 }
 

@@ -45,7 +45,7 @@ func TestKafkaComparisonsMeasureAllQuantities(t *testing.T) {
 			strings.Contains(c.name, "fsync") {
 			continue
 		}
-		c.base, c.tests[0].leastWarmUp = built.floorSide(false), 0
+		c.base, c.tests, c.tests[0].leastWarmUp = built.floorSide(false), c.tests[:1], 0
 		c.load.records, c.load.duration = 20_000, 100*time.Millisecond
 		c.load.partitions, c.load.producers = min(c.load.partitions, 100), min(c.load.producers, 100)
 		c.load.oldBytes = min(c.load.oldBytes, 50_000_000)
@@ -71,7 +71,7 @@ func TestRestartIsMeasuredAfterKillUnderLoad(t *testing.T) {
 func TestVersionsAreComparedByCPUPerRecord(t *testing.T) {
 	slow.Test(t)
 	binary := buildTroupe(t)
-	found, err := compareVersions(t.Context(), t.TempDir(), binary, binary, 0, 2)
+	found, err := compareVersions(t.Context(), t.TempDir(), binary, binary, threeReplicas, 0, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ func brokerScenario() scenario {
 	return figuresScenario("broker", "Measure the start, memory and allocations of one broker", []measurement{
 		{"start", "time from the start of the binary to an answered request; memory of the idle broker", measureStart},
 		{"idle", "memory, CPU and restart time with 10,000 partitions of one record each", measureIdleBroker},
+		{"partitions", "memory for each of 50,000 idle partitions of one record each", measureIdlePartitions},
 		{"restart", "restart after kill -9 with 20 GB of records; needs 30 GB of free space in TMPDIR", measureRestart},
 		{"allocations", "heap allocations for each produce request of 16 KB", measureAllocations},
 	})
@@ -142,6 +143,36 @@ func measureIdleBroker(ctx context.Context, b *bench) (found []figure, err error
 		found = append(found, figure{Name: restart.name, Value: millis(took), Unit: "ms"})
 	}
 	return found, nil
+}
+
+// measureIdlePartitions returns by how much each partition increases the resident memory of a broker. It watches the idle broker for
+// longer than the 2 minutes after which Go forces a garbage collection.
+func measureIdlePartitions(ctx context.Context, b *bench) (found []figure, err error) {
+	const topics = 5
+	err = b.withCluster(ctx, 1, func(c *testbed.Cluster) error {
+		s, w := systemOf(c, true), defaultWorkload()
+		empty, err := measure.ResidentBytes(s.pids()[0])
+		for i := 0; i < topics && err == nil; i++ {
+			w.topic, w.partitions = fmt.Sprint("idle", i), manyPartitions
+			if err = createTopic(ctx, s, w); err == nil {
+				err = writeToEach(ctx, s, w)
+			}
+		}
+		var each []float64
+		for len(each) < 30 && err == nil {
+			var bytes int64
+			if err = testbed.Sleep(ctx, 5*time.Second); err == nil {
+				bytes, err = measure.ResidentBytes(s.pids()[0])
+			}
+			each = append(each, float64(bytes-empty)/1000/topics/manyPartitions)
+		}
+		found = []figure{{
+			Name: "memory for each idle partition", Value: measure.NewSpread(each).Median, Unit: "KB",
+			Note: fmt.Sprint("median and range of 150 s: ", measure.NewSpread(each)),
+		}}
+		return s.explain(err)
+	})
+	return found, err
 }
 
 // manyPartitions is the number of partitions in all measurements that need many partitions.

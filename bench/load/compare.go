@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path/filepath"
 	"regexp"
 	"time"
 
@@ -49,6 +50,12 @@ type side struct {
 	leastWarmUp time.Duration
 }
 
+// warm returns a side in Go that keeps running through all rounds, after a warm-up.
+func (s side) warm() side {
+	s.leastWarmUp = leastWarmUpOfGo
+	return s
+}
+
 // comparisonScenario returns a scenario that runs comparisons. prepare returns the comparisons, and builds the programs for them.
 func comparisonScenario(s scenario, rounds int, prepare func(ctx context.Context, b *bench) ([]comparison, error)) scenario {
 	c := &comparer{rounds: rounds}
@@ -58,9 +65,26 @@ func comparisonScenario(s scenario, rounds int, prepare func(ctx context.Context
 		if err != nil {
 			return nil, err
 		}
+		for _, binary := range c.also {
+			others, err := prepare(ctx, &bench{binary: binary, work: b.work, progress: b.progress})
+			if err != nil {
+				return nil, err
+			}
+			addVersion(all, others, filepath.Base(binary))
+		}
 		return c.run(ctx, b.progress, all)
 	}
 	return s
+}
+
+// addVersion gives each comparison a further side with this name: the side "Troupe" of the same comparison in others.
+func addVersion(all, others []comparison, name string) {
+	for i := range all {
+		if other := others[i].tests[0]; other.name == "Troupe" {
+			other.name = name
+			all[i].tests = append(all[i].tests, other)
+		}
+	}
 }
 
 // comparer runs comparisons.
@@ -68,11 +92,13 @@ type comparer struct {
 	rounds int // requested number of undisturbed rounds of each comparison
 	scale  float64
 	only   string
+	also   []string // further binaries of Troupe
 }
 
 func (c *comparer) flags(set *pflag.FlagSet) {
 	set.IntVar(&c.rounds, "rounds", c.rounds, "number of undisturbed rounds of each comparison")
 	set.StringVar(&c.only, "only", "", "run only the comparisons whose name matches this regular expression; the result has the names in its column Load")
+	set.StringArrayVar(&c.also, "also", nil, "another troupe binary that takes turns with Troupe and its rival; may be repeated")
 	set.Float64Var(&c.scale, "scale", 1, "factor for the number of records; less than 1 gives a quick first impression")
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
@@ -50,7 +51,16 @@ func floorComparisons(built builds) (all []comparison) {
 	small := largeBatches(1000, 16)
 	small.producers, small.batchBytes = 4, 16<<10
 	add(records(1000, 16)+", batches of 16 KB", false, comparison{load: small, measure: sampleProduce, quantities: []quantity{produceCPUBatch}})
-	add("2,000 records/s of 1 KB", false, comparison{load: atRate(2000), measure: sampleLatency, quantities: []quantity{consumeMedian, consumeP99}})
+	for _, small.producers = range []int{1, 100} {
+		add(fmt.Sprintf("batches of 16 KB, connections: %d", small.producers), false, comparison{
+			load: small, measure: sampleBatches, quantities: []quantity{produceRate, produceCPUBatch},
+		})
+		c := &all[len(all)-1]
+		c.base, c.tests[0] = c.base.warm(), c.tests[0].warm()
+	}
+	add("2,000 records/s of 1 KB", false, comparison{
+		load: atRate(2000), measure: sampleLatency, quantities: []quantity{consumeMedian, consumeP99, ackMedian, recordCPU},
+	})
 	// The floor broker lets consumers read records before the fsync, and Troupe does not. So only the acknowledgements are comparable here.
 	add("2,000 records/s of 1 KB", true, comparison{load: atRate(2000), measure: sampleLatency, quantities: []quantity{ackMedian, ackP99}})
 	for _, bytes := range []int{100, 1000} { // only the broker's CPU is comparable, because the clients differ

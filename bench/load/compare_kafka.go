@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
+
+	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
 // kafkaScenario compares Troupe with Apache Kafka. Both acknowledge a record at the same point: after the write to the page
@@ -14,6 +17,9 @@ func kafkaScenario() scenario {
 		example: "kafka --only '3 brokers.*fsync'",
 	}, 3, func(ctx context.Context, b *bench) ([]comparison, error) {
 		built, err := b.buildWithKafka(ctx)
+		if err == nil {
+			built.floor, err = testbed.Build(ctx, b.work, "bench/floor")
+		}
 		return kafkaComparisons(built), err
 	})
 }
@@ -25,7 +31,11 @@ func kafkaComparisons(built builds) (all []comparison) {
 		if brokers == 1 {
 			c.name = fmt.Sprintf("1 broker, %s, %s", name, durability(durable))
 		}
-		all = append(all, built.besideKafka(c, franz{}, brokers, durable))
+		c = built.besideKafka(c, franz{}, brokers, durable)
+		if brokers == 1 && !durable && c.load.partitions < manyPartitions && c.load.oldBytes == 0 {
+			c.tests = append(c.tests, built.floorSide(false).warm()) // shows how much any broker in Go could gain
+		}
+		all = append(all, c)
 	}
 	for _, durable := range []bool{false, true} {
 		for _, of := range []struct {
@@ -48,7 +58,7 @@ func kafkaComparisons(built builds) (all []comparison) {
 		}
 		for _, of := range []struct{ brokers, rate int }{{1, 2000}, {1, 20_000}, {3, 2000}} {
 			add(fmt.Sprintf("%s records/s of 1 KB", number(float64(of.rate))), of.brokers, durable, comparison{
-				load: atRate(of.rate), measure: sampleLatency, quantities: []quantity{ackMedian, ackP99},
+				load: atRate(of.rate), measure: sampleLatency, quantities: []quantity{ackMedian, ackP99, recordCPU},
 			})
 		}
 		load := atRate(600)
@@ -64,5 +74,33 @@ func kafkaComparisons(built builds) (all []comparison) {
 	add("2,000 records/s of 1 KB, another consumer of old records", 1, false, comparison{
 		load: withOld, measure: sampleOldRecords, quantities: []quantity{consumeP99, addedP99},
 	})
-	return all
+	return append(all, manyClientsComparison(built), encryptedComparison(built))
+}
+
+// manyClientsComparison runs each system with its default durability: Troupe waits for the fsync, and Kafka does not.
+func manyClientsComparison(built builds) comparison {
+	load := atRate(4000)
+	load.producers, load.partitions, load.replicas, load.duration = 1000, 100, 3, 3*time.Second
+	c := built.besideKafka(comparison{
+		name: "3 brokers, 1,000 producers, 100 consumers, default durability", load: load,
+		measure: sampleHighestRate, quantities: []quantity{highestRate},
+		warmWith: func(ctx context.Context, c client, s *system, w workload) (sample, error) {
+			w.duration *= 3 // so that the records, and not the new topics, take most of the warm-up
+			return sampleManyClients(ctx, c, s, w)
+		},
+	}, franz{}, 3, true)
+	c.base.start = built.kafkaStarter(3, false)
+	return c
+}
+
+// encryptedComparison produces and consumes over TLS.
+func encryptedComparison(built builds) comparison {
+	load := largeBatches(1000, 4)
+	load.idempotent = true
+	c := built.besideKafka(comparison{
+		name: "1 broker, TLS, " + durability(false), load: load,
+		measure: sampleProduceAndConsume, quantities: []quantity{produceCPU, consumeCPU, bothCPU},
+	}, franz{}, 1, false)
+	c.base.start, c.tests[0].start = built.startEncryptedKafka, built.startEncryptedTroupe
+	return c
 }

@@ -33,6 +33,7 @@
 //	system.go     the brokers under load; topics.go creates and deletes their topics
 //	client_*.go   client libraries
 //	batches.go    producers and consumers that need little CPU time, for measurements that depend only on the brokers
+//	              many_clients.go runs a thousand of them, and highest_rate.go finds the rate that the brokers sustain
 package main
 
 import (

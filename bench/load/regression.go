@@ -30,11 +30,34 @@ func regressionScenario() scenario {
 			if err != nil {
 				return nil, err
 			}
-			found, err := compareVersions(ctx, b.work, before, binary, 4, rounds)
-			return regressed{Ratios: found, limit: limit}, err
+			r := regressed{limit: limit}
+			for _, load := range []versionLoad{usualBatches, smallRequests, threeReplicas} {
+				found, err := compareVersions(ctx, b.work, before, binary, load, 4, rounds)
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", load.name, err)
+				}
+				r.Ratios = append(r.Ratios, found...)
+			}
+			return r, nil
 		},
 	}
 }
+
+// versionLoad is a load under which two versions are compared.
+type versionLoad struct {
+	name       string
+	brokers    int   // each has a replica
+	batchBytes int32 // 0 for one record in each batch
+	batches    int64 // in each round
+	fetchBytes int32 // limit of each fetch; 1 for one batch
+	passes     int64 // how often the records of a round are consumed
+}
+
+var (
+	usualBatches  = versionLoad{name: "batches of 16 KB", brokers: 1, batchBytes: 16 << 10, batches: 500, fetchBytes: 1 << 20, passes: 10}
+	smallRequests = versionLoad{name: "one record in each request", brokers: 1, batches: 1000, fetchBytes: 1, passes: 1}
+	threeReplicas = versionLoad{name: "three replicas", brokers: 3, batchBytes: 16 << 10, batches: 500, fetchBytes: 1 << 20, passes: 10}
+)
 
 // regressed is the report of the scenario "regression". The scenario fails if a ratio is above the limit.
 type regressed struct {
@@ -48,7 +71,7 @@ func (r regressed) failure() error {
 	var errs []error
 	for _, one := range r.Ratios {
 		if one.Ratio.N == 0 || one.Ratio.Median > r.limit {
-			errs = append(errs, fmt.Errorf("%s: the ratio to the other version is %s, want at most %.2f", one.Quantity, one.Ratio, r.limit))
+			errs = append(errs, fmt.Errorf("%s, %s: the ratio to the other version is %s, want at most %.2f", one.Load, one.Quantity, one.Ratio, r.limit))
 		}
 	}
 	return errors.Join(errs...)
@@ -65,14 +88,14 @@ var (
 const roundsPerStart = 10
 
 // compareVersions returns the ratios of the CPU times of two binaries, and those of further quantities.
-func compareVersions(ctx context.Context, work, before, now string, warmUp, rounds int, further ...quantity) (ratios, error) {
+func compareVersions(ctx context.Context, work, before, now string, load versionLoad, warmUp, rounds int, further ...quantity) (ratios, error) {
 	c := comparison{
-		name: "batches of 16 KB", base: side{name: "before"}, tests: []side{{name: "now"}},
+		name: load.name, base: side{name: "before"}, tests: []side{{name: "now"}},
 		quantities: append([]quantity{producedCPU, consumedCPU}, further...),
 	}
 	var all []round
 	for len(all) < rounds {
-		more, err := measureVersions(ctx, work, before, now, warmUp, min(roundsPerStart, rounds-len(all)))
+		more, err := measureVersions(ctx, work, before, now, load, warmUp, min(roundsPerStart, rounds-len(all)))
 		if err != nil {
 			return nil, err
 		}
@@ -81,12 +104,12 @@ func compareVersions(ctx context.Context, work, before, now string, warmUp, roun
 	return c.ratios(all, all, rounds), nil
 }
 
-// measureVersions starts a broker with each binary. In each round, both brokers get the same load. The warm-up rounds come
+// measureVersions starts brokers with each binary. In each round, both versions get the same load. The warm-up rounds come
 // first and do not count, because the memory of the brokers still grows.
-func measureVersions(ctx context.Context, work, before, now string, warmUp, rounds int) ([]round, error) {
+func measureVersions(ctx context.Context, work, before, now string, load versionLoad, warmUp, rounds int) ([]round, error) {
 	var versions [2]*version
 	for i, binary := range []string{before, now} {
-		v, err := startVersion(ctx, binary, work)
+		v, err := startVersion(ctx, binary, work, load)
 		if err != nil {
 			return nil, err
 		}
@@ -110,23 +133,30 @@ func measureVersions(ctx context.Context, work, before, now string, warmUp, roun
 	return all, nil
 }
 
-// version is a broker of one version, with its clients.
+// version has the brokers of one version, and their clients.
 type version struct {
 	*system
+	load    versionLoad
 	senders *batchSenders
 	reader  *fetcher
 }
 
-// startVersion starts a broker, and creates its topic with one partition.
-func startVersion(ctx context.Context, binary, work string) (*version, error) {
-	s, err := startTroupe(ctx, binary, work, 1, false)
+// startVersion starts the brokers, and creates their topic with one partition.
+func startVersion(ctx context.Context, binary, work string, load versionLoad) (*version, error) {
+	s, err := startTroupe(ctx, binary, work, load.brokers, false)
 	if err != nil {
 		return nil, err
 	}
 	w := defaultWorkload()
-	w.batchBytes = 16 << 10
-	v := &version{system: s}
+	w.batchBytes, w.replicas = load.batchBytes, int16(load.brokers)
+	v := &version{system: s, load: load}
 	err = createTopic(ctx, s, w)
+	if err == nil {
+		err = writeToEach(ctx, s, w) // waits until the leader accepts records
+	}
+	if err == nil {
+		s.addresses, err = leaderAddresses(ctx, s, w)
+	}
 	if err == nil {
 		v.senders, err = startBatchSenders(ctx, s, w)
 	}
@@ -137,6 +167,7 @@ func startVersion(ctx context.Context, binary, work string) (*version, error) {
 		v.close()
 		return nil, s.explain(err)
 	}
+	v.reader.next, v.reader.maxBytes = 1, load.fetchBytes
 	return v, nil
 }
 
@@ -152,13 +183,13 @@ func (v *version) close() {
 
 // sample produces some records and consumes them several times.
 func (v *version) sample(ctx context.Context) (sample, error) {
-	const batches, passes = 500, 10
+	batches, passes := v.load.batches, v.load.passes
 	begin := v.reader.next
 	produced, err := v.cpu(func() error { return v.senders.send(ctx, batches) })
 	if err != nil {
 		return sample{}, err
 	}
-	records := int64(batches * v.senders.records)
+	records := batches * int64(v.senders.records)
 	consumed, err := v.cpu(func() error {
 		for range passes {
 			for v.reader.next = begin; v.reader.next < begin+records; {

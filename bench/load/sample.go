@@ -22,6 +22,8 @@ var (
 	consumeRate     = quantity{"records consumed per second", true}
 	consumeCPU      = quantity{"broker CPU per MB consumed, µs", false}
 	bothCPU         = quantity{"broker CPU per MB produced and consumed, µs", false}
+	recordCPU       = quantity{"broker CPU per record produced and consumed, µs", false}
+	highestRate     = quantity{"highest rate with a p99 under 200 ms, records/s", true}
 	memory          = quantity{"memory of the brokers, MiB", false}
 	ackMedian       = quantity{"time to acknowledgement, median, µs", false}
 	ackP99          = quantity{"time to acknowledgement, p99, µs", false}
@@ -82,10 +84,15 @@ func sampleLatency(ctx context.Context, c client, s *system, w workload) (sample
 	if err != nil {
 		return sample{}, err
 	}
+	return l.sample(), nil
+}
+
+func (l *latencies) sample() sample {
 	return sample{map[quantity]float64{
+		recordCPU: micros(l.cost.Broker) / float64(l.acknowledged.N),
 		ackMedian: micros(l.acknowledged.P50), ackP99: micros(l.acknowledged.P99),
 		consumeMedian: micros(l.consumed.P50), consumeP99: micros(l.consumed.P99),
-	}, l.cost.Disturbance()}, nil
+	}, l.cost.Disturbance()}
 }
 
 // sampleSilence calls silence, which kills a broker. It returns the longest time without an acknowledgement. It

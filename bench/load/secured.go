@@ -95,3 +95,33 @@ func newACL(prefix, principal string, operation wire.Operation) kmsg.CreateACLsR
 		Principal: principal, Host: "*", Operation: kmsg.ACLOperation(operation), PermissionType: kmsg.ACLPermissionTypeAllow,
 	}
 }
+
+// startEncryptedTroupe starts one broker whose clients use TLS.
+func (b builds) startEncryptedTroupe(ctx context.Context) (*system, error) {
+	s, err := startSecured(ctx, b.troupe, b.work)
+	if err != nil {
+		return nil, err
+	}
+	s.encrypt()
+	return s.system, nil
+}
+
+// startEncryptedKafka does the same as startEncryptedTroupe for Apache Kafka.
+func (b builds) startEncryptedKafka(ctx context.Context) (*system, error) {
+	keystore, authority, err := secured.IssueCertificates(b.work)
+	if err != nil {
+		return nil, err
+	}
+	config, err := trusting(authority)
+	if err != nil {
+		return nil, err
+	}
+	s, err := b.kafkaStarter(1, false,
+		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT", // the listener keeps its name
+		"ssl.keystore.type=PEM", "ssl.keystore.location="+keystore, "ssl.truststore.type=PEM", "ssl.truststore.location="+authority)(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.options = []kgo.Opt{kgo.DialTLSConfig(config)}
+	return s, nil
+}

@@ -16,7 +16,7 @@ func (z *tieringSizes) measureUntiered(ctx context.Context, b *bench) (found []f
 	if err != nil {
 		return nil, err
 	}
-	loaded, err := compareVersions(ctx, b.work, z.before, binary, 4, z.rounds*roundsPerStart, loadedMemory)
+	loaded, err := compareVersions(ctx, b.work, z.before, binary, usualBatches, 4, z.rounds*roundsPerStart, loadedMemory)
 	if err != nil {
 		return nil, err
 	}

@@ -67,6 +67,13 @@ func Start(ctx context.Context, binary, directory string, flags ...string) (*Bro
 	return b, nil
 }
 
+// IssueCertificates writes the same files as Start, for another kind of broker. It returns the paths of two PEM files: the
+// broker's key and certificate, and the certificate authority.
+func IssueCertificates(directory string) (keystore, authority string, err error) {
+	b := &Broker{directory: directory}
+	return b.path("broker.pem"), b.Authority(), b.issueCertificates()
+}
+
 func (b *Broker) issueCertificates() error {
 	authority, err := certs.NewAuthority("test", time.Now())
 	if err != nil {
