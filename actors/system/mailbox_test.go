@@ -1,7 +1,11 @@
 package system
 
 import (
+	"log/slog"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
@@ -49,4 +53,81 @@ func TestActorGetsNoMessageBeforeStarted(t *testing.T) {
 	}
 	close(stop)
 	<-stopped
+}
+
+// runner is an actor that calls each message that is a function.
+type runner struct{}
+
+func (runner) Receive(ctx actor.Context) {
+	if f, ok := ctx.Message().(func()); ok {
+		f()
+	}
+}
+
+// withRunner calls test with an idle runner, in virtual time.
+func withRunner(t *testing.T, test func(t *testing.T, s *System, pid *actor.PID)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		pid, err := s.Spawn("runner", func() actor.Actor { return runner{} })
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		test(t, s, pid)
+	})
+}
+
+func TestSenderRunsOnlyItsOwnMessageInIdleActor(t *testing.T) {
+	withRunner(t, func(t *testing.T, s *System, pid *actor.PID) {
+		var handled []int
+		proceed := make(chan struct{})
+		s.SendAndRun(pid, func() {
+			s.Send(pid, func() { <-proceed; handled = append(handled, 2) })
+			handled = append(handled, 1)
+		})
+		s.SendAndRun(pid, func() { handled = append(handled, 3) })
+		if !slices.Equal(handled, []int{1}) {
+			t.Errorf("messages handled while the second one blocks = %v, want [1]", handled)
+		}
+		close(proceed)
+		synctest.Wait()
+		if !slices.Equal(handled, []int{1, 2, 3}) {
+			t.Errorf("order of the messages = %v, want [1 2 3]", handled)
+		}
+	})
+}
+
+func TestPanicOnSendersGoroutineStopsOnlyActor(t *testing.T) {
+	withRunner(t, func(t *testing.T, s *System, pid *actor.PID) {
+		late := func() { t.Error("the actor has handled a message after its panic") }
+		s.SendAndRun(pid, func() { s.Send(pid, late); panic("on purpose") })
+		s.SendAndRun(pid, late)
+		time.Sleep(time.Minute) // the runtime counts dead letters on a timer
+		if v, err := s.vitals("runner"); err != nil || v.Running || v.Error != "on purpose" {
+			t.Errorf("actor after its panic = %+v, %v; want it stopped, with the reason", v, err)
+		}
+	})
+}
+
+func TestMailboxKeepsOrderOfEachSender(t *testing.T) {
+	withRunner(t, func(t *testing.T, s *System, pid *actor.PID) {
+		const messages = 2000
+		next := make(map[int]int) // without a lock, so that the race detector finds messages that run at the same time
+		for sender, send := range []func(*actor.PID, any){s.Send, s.SendAndRun, s.SendAndRun} {
+			go func() {
+				for i := range messages {
+					send(pid, func() {
+						if next[sender] == i {
+							next[sender]++
+						}
+					})
+				}
+			}()
+		}
+		synctest.Wait()
+		if next[0]+next[1]+next[2] != 3*messages {
+			t.Errorf("messages that arrived in order, by sender = %v, want %d each", next, messages)
+		}
+	})
 }

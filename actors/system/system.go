@@ -141,6 +141,11 @@ func propsOf(producer actor.Producer) *actor.Props {
 // Send delivers a message from outside of any actor.
 func (s *System) Send(to *actor.PID, message any) { s.Root.Send(to, message) }
 
+// SendAndRun does the same as Send, for an actor of this broker. But if the actor is idle, it handles the message on the caller's
+// goroutine, before SendAndRun returns. That saves waking another thread, which takes longer than most messages. The caller is not
+// an actor, holds no lock, and can afford to wait for this one message.
+func (s *System) SendAndRun(to *actor.PID, message any) { s.Root.Send(to, runHere{message}) }
+
 // SendAfter sends a message to an actor after a pause, unless the caller stops the returned timer.
 func (s *System) SendAfter(pause time.Duration, to *actor.PID, message any) *time.Timer {
 	send := func() { s.Send(to, message) }
