@@ -431,7 +431,8 @@ func (h *Host) add(ctx actor.Context, id wire.TopicID, name string) *localTopic 
 	cfg := topicConfig{
 		sys: h.Sys, name: name, id: id, broker: ctx.Self(), proposals: h.proposals, partitions: h.Partitions,
 		spawn: func(r replicaConfig, name string) (*actor.PID, error) {
-			return h.Sys.Spawn(name, func() actor.Actor { return newReplica(r) })
+			made := newReplica(r) // outside the function, which the runtime keeps as long as the actor
+			return h.Sys.Spawn(name, func() actor.Actor { return made })
 		},
 		background: h.Sys.Background, metrics: h.Metrics, logger: logger,
 		newEpoch: func(partition int32, after wire.LeaderEpoch, done func(error)) {

@@ -53,7 +53,9 @@ func (h *Host) releaseSettled() {
 
 func (h *Host) onPartitionReady(tp wire.TopicPartition) {
 	waiting := h.expected[tp]
-	delete(h.expected, tp)
+	if delete(h.expected, tp); len(h.expected) == 0 {
+		h.expected = make(map[wire.TopicPartition][]*barrier) // a map never shrinks
+	}
 	for _, w := range waiting {
 		w.partitions--
 		if w.partitions == 0 {

@@ -171,6 +171,7 @@ func (r *replicaActor) onStarted(ctx actor.Context) {
 		producers: r.snapshotProducers,
 	}
 	r.open(hooks, func(opened *logOpened) { send(self, opened) })
+	r.open = nil // frees its copy of the assignment
 }
 
 // snapshotProducers returns the producers' state for the present log end offset, or nil if the state may lack a batch.

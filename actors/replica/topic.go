@@ -157,7 +157,7 @@ func (t *topicActor) onAssignment(ctx actor.Context, a assignment) {
 	number := a.partition.TP.Partition
 	s := t.slots[number]
 	if s != nil && s.gone {
-		s.next = &a
+		s.next = new(a)
 		return
 	}
 	if s == nil {
@@ -225,12 +225,12 @@ func (t *topicActor) spawnReplica(ctx actor.Context, s *slot) {
 	a.log.Refill = s.refills()
 	a.partition.begin(s.run)
 	a.partition.tier.Store(a.tier)
-	self, send, run := ctx.Self(), t.sys.Send, s.run
-	logger := t.logger.With("partition", a.partition.TP.Partition)
+	self, send, run, number := ctx.Self(), t.sys.Send, s.run, a.partition.TP.Partition
+	logger := t.logger.With("partition", number)
 	pid, err := t.spawn(replicaConfig{
 		partition: a.partition, run: s.run, sys: t.sys, owner: self,
 		open: func(hooks logHooks, opened func(*logOpened)) {
-			hooks.damaged = func() { send(self, &conditionChanged{a.partition.TP.Partition, run}) }
+			hooks.damaged = func() { send(self, &conditionChanged{number, run}) }
 			openLog(t.sys, a, run, hooks, logger, opened, func(closed *logClosed) { send(self, closed) })
 		},
 		proposals: t.proposals, partitions: t.partitions,

@@ -84,7 +84,7 @@ func Outranks(replica, message wire.LeaderEpoch) bool { return message > replica
 
 // updateFollowers updates the list of followers from a newer metadata image, and probes the new followers.
 func (l *Leader) updateFollowers(next Leadership, now time.Time, effects *Effects) {
-	followers := make([]follower, 0, len(next.Replicas))
+	followers := make([]follower, 0, max(len(next.Replicas)-1, 0))
 	for i, b := range next.Replicas {
 		if b == next.Self {
 			continue

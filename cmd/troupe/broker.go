@@ -200,6 +200,7 @@ func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceM
 	}
 	ballast := make([]byte, min(ballastBytes, memory/32))
 	defer runtime.KeepAlive(ballast)
+	go returnSpareMemory(ctx)
 	for {
 		err := serveOnce(ctx, cfg, memory, log, manager, stdout)
 		var yielded *node.YieldedError
