@@ -194,6 +194,9 @@ func sendBatches(ctx context.Context, s *system, w workload) (run, error) {
 	if err := all.send(ctx, max(batches/20, int64(w.producers))); err != nil {
 		return run{}, fmt.Errorf("warm up: %w", err)
 	}
+	if err := w.touchMemory(); err != nil {
+		return run{}, err
+	}
 	cost, err := measureCost(s.pids(), nil, func() error { return all.send(ctx, batches) })
 	r := newRun(batches*int64(all.records), w, cost)
 	r.batches = batches

@@ -15,6 +15,9 @@ func produce(ctx context.Context, c client, s *system, w workload) (run, error) 
 		return run{}, err
 	}
 	defer p.close()
+	if err := w.touchMemory(); err != nil {
+		return run{}, err
+	}
 	before := p.batches()
 	cost, err := measureCost(s.pids(), nil, func() error { return p.send(ctx, w.records) })
 	r := newRun(w.records, w, cost)

@@ -92,3 +92,8 @@ func records(bytes int, partitions int32) string {
 	}
 	return fmt.Sprintf("records of %s, %d %s", size, partitions, noun)
 }
+
+// touchMemory prepares the memory that the page cache needs for all replicas of the records, up to 2 GB.
+func (w workload) touchMemory() error {
+	return measure.TouchMemory(min(w.records*int64(w.valueBytes)*int64(w.replicas)*3/2, 2e9))
+}

@@ -23,3 +23,17 @@ func DropFromCache(name string) error {
 	}
 	return nil
 }
+
+// TouchMemory uses free memory once, so that the page cache gets it cheaply in the next seconds. A virtual machine may return
+// free memory to its host. The next write to such memory takes several times as long, and would count as CPU time of a broker.
+func TouchMemory(bytes int64) error {
+	memory, err := unix.Mmap(-1, 0, int(max(bytes, 1)), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		return err
+	}
+	_ = unix.Madvise(memory, unix.MADV_HUGEPAGE) // the host takes only large blocks; without huge pages, the loop is slower
+	for i := 0; i < len(memory); i += os.Getpagesize() {
+		memory[i] = 1
+	}
+	return unix.Munmap(memory)
+}
