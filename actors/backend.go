@@ -21,8 +21,8 @@ func (b *Broker) View() wire.View { return b.sys.Image.Load() }
 func (b *Broker) Self() wire.BrokerID { return b.cfg.ID }
 
 // Produce takes ownership of p, and completes it exactly once. While the partition has too many bytes in flight,
-// Produce waits, and the connection that calls it reads no further requests.
-func (b *Broker) Produce(p *wire.Produce) { b.partitions.Produce(p) }
+// Produce waits, and the connection that calls it reads no further requests. It may also wait for the write of a small batch.
+func (b *Broker) Produce(p *wire.Produce) { b.partitions.ProduceHere(p) }
 
 // Fetch returns the records that are available for f now. It may wait for the disk, but not for new records.
 func (b *Broker) Fetch(f *wire.Fetch) wire.Fetched { return b.partitions.Fetch(f) }

@@ -96,7 +96,23 @@ func (ps *Partitions) SendAll(message any) {
 
 // Produce takes ownership of p, and completes it exactly once. While the partition has too many bytes in flight,
 // Produce waits, and the connection that calls it reads no further requests.
-func (ps *Partitions) Produce(p *wire.Produce) {
+func (ps *Partitions) Produce(p *wire.Produce) { ps.produce(p, ps.Sys.Send) }
+
+// maxHereBytes is the size of the largest batch that a connection appends itself. A larger batch is worth another thread, so that the
+// connection can read the next request meanwhile.
+const maxHereBytes = 64 << 10
+
+// ProduceHere does the same as Produce, but an idle replica actor appends a small batch on the caller's goroutine. It is for
+// connections that answer in the order of their requests: there, a slow disk delays the later answers anyway.
+func (ps *Partitions) ProduceHere(p *wire.Produce) {
+	if len(p.Batches) > maxHereBytes {
+		ps.Produce(p)
+		return
+	}
+	ps.produce(p, ps.Sys.SendAndRun)
+}
+
+func (ps *Partitions) produce(p *wire.Produce, send func(*actor.PID, any)) {
 	part := ps.Find(p.Topic, p.Partition)
 	if part == nil {
 		hint, err := ps.elsewhere(p.Topic, p.Partition)
@@ -105,7 +121,7 @@ func (ps *Partitions) Produce(p *wire.Produce) {
 		return
 	}
 	if m, pid := part.admission.admit(p); m != nil {
-		ps.Sys.Send(pid, m)
+		send(pid, m)
 	}
 }
 

@@ -26,6 +26,7 @@ import (
 type topicActor struct {
 	topicConfig
 	slots    map[int32]*slot
+	running  map[string]*slot // the slots with a replica actor, by its name
 	stopping bool
 	deleting bool
 }
@@ -162,7 +163,7 @@ func (t *topicActor) onAssignment(ctx actor.Context, a assignment) {
 	}
 	if s == nil {
 		if t.slots == nil {
-			t.slots = make(map[int32]*slot)
+			t.slots, t.running = make(map[int32]*slot), make(map[string]*slot)
 		}
 		s = &slot{assignment: a, leadEpoch: wire.NoEpoch, earlierEpoch: wire.NoEpoch, roleEpoch: wire.NoEpoch, switching: a.resumed}
 		t.slots[number] = s
@@ -243,7 +244,7 @@ func (t *topicActor) spawnReplica(ctx actor.Context, s *slot) {
 		t.failReplica(ctx, s, wire.Errorf(wire.KafkaStorageError, "the replica cannot be started"))
 		return
 	}
-	s.pid = pid
+	s.pid, t.running[pid.Id] = pid, s
 	a.partition.actor.Store(pid)
 	ctx.Watch(pid)
 	if a.fill != nil { // filling can take hours, and neither the start of the broker nor an answer waits for it
@@ -321,36 +322,36 @@ func (t *topicActor) takeOffline(ctx actor.Context, s *slot, why error) {
 }
 
 func (t *topicActor) onTerminated(ctx actor.Context, who *actor.PID) {
-	for number, s := range t.slots {
-		if s.pid == nil || s.pid.Id != who.Id {
-			continue
-		}
-		p, run := s.assignment.partition, s.run
-		s.pid = nil
-		p.actor.Store(nil)
-		if !s.offline {
-			p.admission.refuse(wire.NotLeaderOrFollower, wire.NoHint)
-		}
-		log, opening := p.disown()
-		if s.switching != nil {
-			t.runSwitch(ctx, s, log)
-			return
-		}
-		if !t.stopping && !s.offline && !s.gone {
-			t.metrics.replicaStopped()
-			t.logger.Warn("replica stopped", "partition", number)
-		}
-		s.closing = true
-		if opening {
-			return // the goroutine that opens the log closes it
-		}
-		self, assigned := ctx.Self(), s.assignment
-		t.background(func() {
-			removed := log != nil && closeOrDelete(assigned, log, t.logger)
-			t.sys.Send(self, &logClosed{partition: number, run: run, removed: removed})
-		})
+	s := t.running[who.Id]
+	if s == nil {
 		return
 	}
+	delete(t.running, who.Id)
+	number := s.assignment.partition.TP.Partition
+	p, run := s.assignment.partition, s.run
+	s.pid = nil
+	p.actor.Store(nil)
+	if !s.offline {
+		p.admission.refuse(wire.NotLeaderOrFollower, wire.NoHint)
+	}
+	log, opening := p.disown()
+	if s.switching != nil {
+		t.runSwitch(ctx, s, log)
+		return
+	}
+	if !t.stopping && !s.offline && !s.gone {
+		t.metrics.replicaStopped()
+		t.logger.Warn("replica stopped", "partition", number)
+	}
+	s.closing = true
+	if opening {
+		return // the goroutine that opens the log closes it
+	}
+	self, assigned := ctx.Self(), s.assignment
+	t.background(func() {
+		removed := log != nil && closeOrDelete(assigned, log, t.logger)
+		t.sys.Send(self, &logClosed{partition: number, run: run, removed: removed})
+	})
 }
 
 // closeOrDelete closes a log that no actor uses any more, or deletes it if its partition was deleted. It blocks, so it

@@ -172,6 +172,7 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.MinDirtyRatio, _ = strconv.ParseFloat(value, 64)
 	case "compression.type":
 		c.Limits.Compression = value
+	case keyDurability: // topic.replicated has it; a failed ParseInt would allocate an error for each request
 	default:
 		n := number()
 		levels.set(key, int(n))

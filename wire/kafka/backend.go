@@ -11,7 +11,7 @@ type Backend interface {
 	wire.Backend
 
 	// Produce takes ownership of p, and calls p.Done exactly once. It blocks the caller while the partition has too many bytes in
-	// flight.
+	// flight. It may also append the batch before it returns.
 	Produce(p *wire.Produce)
 	// ParkAt makes a fetch wait until it can read the record at the given offset. It adds s, which stands for the fetch, to the
 	// list of fetches that wait for the partition. The Backend wakes s once the fetch can read the record, or when this broker's

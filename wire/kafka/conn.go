@@ -37,6 +37,7 @@ type conn struct {
 	in       *frames
 	request  request // the request that serve handles now
 	queue    produceQueue
+	burst    burst
 	encode   func(b []byte, p *produceRequest) []byte // method encodeProduced; stored, so that no request allocates a method value
 	send     func(b []byte) error                     // method write; stored for the same reason
 	sent     func(n int)                              // method wrote; stored for the same reason
@@ -101,6 +102,7 @@ func (c *conn) serve() {
 		err = c.serveFrame(f)
 		f.buffer.Release()
 		c.releaseMemory()
+		c.answerBurst(err == nil && c.quota.Millis() == 0)
 		if err != nil {
 			return
 		}

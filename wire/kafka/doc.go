@@ -7,7 +7,8 @@
 //	       |               a fetch session, and fetch_answer.go sends records from their files
 //	       |  <api>.go     one file for each other API, such as list_offsets.go; package kmsg of franz-go
 //	       |               decodes these requests and encodes their answers
-//	       -> conn.go      writes answers, and closes idle connections; produce_queue.go keeps answers to Produce in order
+//	       -> conn.go      writes answers, and closes idle connections; produce_queue.go keeps answers to Produce in order,
+//	                       and produce_burst.go lets them share a write
 //
 // One goroutine, the reader, reads a connection and serves its requests in order. After it has passed a Produce request to the Backend,
 // it reads the next request without waiting for the result. So several Produce requests of one connection can share an fsync. Before

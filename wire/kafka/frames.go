@@ -97,6 +97,16 @@ func (f *frames) next() (frame, error) {
 	return frame{bytes: f.chunk.Bytes[at:f.start:f.start], buffer: f.chunk.Retain()}, nil
 }
 
+// hasRequest reports whether next would return a request of this API without reading from the connection.
+func (f *frames) hasRequest(key int16) bool {
+	if f.end-f.start < frameSizeBytes+minFrameBytes {
+		return false
+	}
+	d := decoder{rest: f.chunk.Bytes[f.start:f.end]}
+	size := int(d.int32())
+	return size >= f.least && size <= min(f.max, len(d.rest)) && d.int16() == key
+}
+
 // peek waits for the first byte of the next frame. The time limit for this frame starts only with the call of next.
 func (f *frames) peek() error {
 	err := f.fill(1)

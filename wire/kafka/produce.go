@@ -159,7 +159,7 @@ func (p *produceRequest) parse(body []byte, known *names) bool {
 	return !d.bad && len(p.topics) <= maxElements
 }
 
-// submit passes the valid partitions to the Backend. If all of them are completed before submit ends, submit writes the answer.
+// submit passes the valid partitions to the Backend. If all of them are completed before submit ends, answerBurst writes the answer.
 // Otherwise the goroutine that completes the last partition wakes the writer goroutine.
 func (c *conn) submit(p *produceRequest, accepted int, buffer *wire.Buffer) {
 	p.left.Store(int32(accepted) + 1)
@@ -196,9 +196,8 @@ func (c *conn) submit(p *produceRequest, accepted int, buffer *wire.Buffer) {
 	}
 	p.claim.Give()
 	c.server.give(p.bytes)
-	if c.queue.finished(p) {
-		c.queue.flush(c.encode, c.send)
-	}
+	c.queue.finished(p)
+	c.burst.completed++
 }
 
 // maxAlso limits wire.Produce.Also, the list with which the coordinator adds all partitions of a request to the transaction in
@@ -235,9 +234,6 @@ func (p *produceRequest) ProduceDone(slot int, reply wire.ProduceReply) {
 	p.claim.Give()
 	c.server.give(p.bytes)
 	if c.queue.finished(p) {
-		select {
-		case c.queue.wake <- struct{}{}:
-		default:
-		}
+		c.queue.wakeWriter()
 	}
 }

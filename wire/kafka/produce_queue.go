@@ -12,7 +12,7 @@ const maxPipelined = 256
 // produceQueue holds the Produce requests of a connection in the order of their arrival. It also decides which goroutine writes
 // the answers:
 //
-//	request completed before conn.submit returns    the reader (the goroutine that reads requests), at once
+//	request completed before conn.submit returns    the reader (the goroutine that reads requests); see produce_burst.go
 //	request completed later, by an actor            the writer goroutine, which the actor wakes
 //
 // The answer to a completed request waits as long as an earlier request is incomplete. The goroutine that writes the answer to
@@ -105,10 +105,18 @@ func (q *produceQueue) finished(p *produceRequest) bool {
 	return q.requests[0] == p && !q.writing
 }
 
+// wakeWriter makes the writer goroutine call flush.
+func (q *produceQueue) wakeWriter() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
 // flush sends the answers to all completed requests at the head of the queue. encode appends an answer to b, and write
 // sends b, which can have several answers.
 func (q *produceQueue) flush(encode func(b []byte, p *produceRequest) []byte, write func(b []byte) error) {
-	var done [16]*produceRequest
+	var done [maxBurst]*produceRequest
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.writing {
