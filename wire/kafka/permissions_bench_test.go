@@ -38,6 +38,7 @@ func BenchmarkPermissionsOfProduce(b *testing.B) {
 			f, err := c.in.next()
 			if err == nil {
 				err = c.serveFrame(f)
+				c.answerBurst(true)
 			}
 			if err != nil {
 				b.Fatal(err)

@@ -109,6 +109,7 @@ func TestProduceRequestAllocatesAtMostThreeTimes(t *testing.T) {
 			f, err := c.in.next()
 			if err == nil {
 				err = c.serveFrame(f)
+				c.answerBurst(true)
 			}
 			if err != nil {
 				t.Fatal(err)
