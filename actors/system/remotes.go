@@ -1,7 +1,6 @@
 package system
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,7 +25,9 @@ type Links interface {
 // AddressOf returns the address that all actors of one incarnation of a broker share. Each incarnation has an address
 // of its own, so a message for an earlier incarnation never reaches an actor of the present one.
 func AddressOf(id wire.BrokerID, incarnation wire.Incarnation) string {
-	return fmt.Sprintf("b%d@%x", id, uint64(incarnation))
+	var space [32]byte // without fmt, since each message from another broker needs an address
+	address := strconv.AppendInt(append(space[:0], 'b'), int64(id), 10)
+	return string(strconv.AppendUint(append(address, '@'), uint64(incarnation), 16))
 }
 
 func parseAddress(address string) (wire.BrokerID, wire.Incarnation, bool) {
