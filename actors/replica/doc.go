@@ -32,6 +32,6 @@
 //	collector.go, reports.go      metrics, and reports for the console; metrics.go and append_counts.go have the counters
 //	forwarder*.go, forwarded.go   requests that this broker forwards to other leaders, and requests that other brokers forward to it
 //
-// How a Produce is handled: Partitions.Produce finds the partition and admits the batch. The replica actor appends the
+// How a Produce is handled: Partitions.Produce or ProduceHere finds the partition and admits the batch. The replica actor appends the
 // batch and sends it to the followers. With acks=all, it answers once the high watermark has passed the batch.
 package replica

@@ -23,6 +23,7 @@ type Partitions struct {
 	inquiries *actor.PID  // the actor of type inquiries; nil if this broker has no links
 	steady    atomic.Bool // the lease is valid; set by the inquiries actor, so that requests need not read the clock
 
+	lending   atomic.Bool   // a connection runs a replica actor
 	searching chan struct{} // has an element while Browse searches for records
 }
 
@@ -98,18 +99,29 @@ func (ps *Partitions) SendAll(message any) {
 // Produce waits, and the connection that calls it reads no further requests.
 func (ps *Partitions) Produce(p *wire.Produce) { ps.produce(p, ps.Sys.Send) }
 
-// maxHereBytes is the size of the largest batch that a connection appends itself. A larger batch is worth another thread, so that the
+// maxHereBytes is the size of the largest request that a connection appends itself. A larger one is worth other threads, so that the
 // connection can read the next request meanwhile.
 const maxHereBytes = 64 << 10
 
-// ProduceHere does the same as Produce, but an idle replica actor appends a small batch on the caller's goroutine. It is for
-// connections that answer in the order of their requests: there, a slow disk delays the later answers anyway.
+// ProduceHere does the same as Produce, but an idle replica actor may append the batch of a small request on the caller's goroutine.
+// It is for connections that answer in the order of their requests.
 func (ps *Partitions) ProduceHere(p *wire.Produce) {
-	if len(p.Batches) > maxHereBytes {
+	if len(p.Batches) > maxHereBytes || p.Buffer != nil && len(p.Buffer.Bytes) > maxHereBytes {
 		ps.Produce(p)
 		return
 	}
-	ps.produce(p, ps.Sys.SendAndRun)
+	ps.produce(p, ps.lend)
+}
+
+// lend sends a message, and lends the goroutine to the actor unless another caller does so already. So a disk that hangs
+// holds up at most one connection.
+func (ps *Partitions) lend(to *actor.PID, message any) {
+	if !ps.lending.CompareAndSwap(false, true) {
+		ps.Sys.Send(to, message)
+		return
+	}
+	defer ps.lending.Store(false)
+	ps.Sys.SendAndRun(to, message)
 }
 
 func (ps *Partitions) produce(p *wire.Produce, send func(*actor.PID, any)) {

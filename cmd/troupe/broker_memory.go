@@ -11,9 +11,10 @@ import (
 // that, and the page cache can use the memory.
 const (
 	idleInterval = 10 * time.Second
-	idleShare    = 32       // an idle broker allocates less than 1/idleShare of its heap in idleInterval
-	spareShare   = 16       // spare memory is worth a collection if it exceeds 1/spareShare of the heap
-	leastSpare   = 16 << 20 // and this number of bytes
+	sparePause   = 2 * time.Minute // after each return; Go forces a collection this often anyway
+	idleShare    = 32              // an idle broker allocates less than 1/idleShare of its heap in idleInterval
+	spareShare   = 16              // spare memory is worth a collection if it exceeds 1/spareShare of the heap
+	leastSpare   = 16 << 20        // and this number of bytes
 )
 
 // heapUse is the state of the heap, in bytes.
@@ -43,15 +44,16 @@ func (h heapUse) hasSpare(before heapUse) bool {
 func returnSpareMemory(ctx context.Context) {
 	ticker := time.NewTicker(idleInterval)
 	defer ticker.Stop()
-	for before := readHeapUse(); ; {
+	for before, pause := readHeapUse(), time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
 		now := readHeapUse()
-		if now.hasSpare(before) {
+		if pause -= idleInterval; pause <= 0 && now.hasSpare(before) {
 			debug.FreeOSMemory()
+			pause = sparePause
 		}
 		before = now
 	}
