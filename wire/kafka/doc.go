@@ -11,7 +11,7 @@
 //	                       and produce_burst.go lets them share a write
 //
 // One goroutine, the reader, reads a connection and serves its requests in order. After it has passed a Produce request to the Backend,
-// it reads the next request without waiting for the result. So several Produce requests of one connection can share an fsync. Before
+// it reads the next request without waiting for an fsync or for followers. So several Produce requests of one connection can share an fsync. Before
 // the reader serves a request of another API, it waits until all earlier Produce requests are answered. So a ListOffsets sees the
 // records that the client has produced before, as in Kafka. JoinGroup and SyncGroup block their connection until the rebalance ends, so
 // clients use a separate connection for them.
