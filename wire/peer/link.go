@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"time"
@@ -112,6 +113,9 @@ func (k *link) write() error {
 			silent = true
 		case <-k.queue.wake:
 			silent = false
+			if k.name == "bulk" { // votes and heartbeats must not wait
+				runtime.Gosched() // lets the actors that are ready add their messages to the same write
+			}
 			for b := k.queue.take(); b != nil; b = k.queue.take() {
 				if err := w.write(b); err != nil {
 					return err
