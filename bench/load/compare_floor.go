@@ -58,6 +58,9 @@ func floorComparisons(built builds) (all []comparison) {
 		c := &all[len(all)-1]
 		c.base, c.tests[0] = c.base.warm(), c.tests[0].warm()
 	}
+	add("10,000 partitions", false, comparison{
+		load: largeBatches(100, manyPartitions), measure: sampleManyPartitions, quantities: []quantity{keptRate, addedCPU},
+	})
 	add("2,000 records/s of 1 KB", false, comparison{
 		load: atRate(2000), measure: sampleLatency, quantities: []quantity{consumeMedian, consumeP99, ackMedian, recordCPU},
 	})

@@ -79,7 +79,7 @@ func kafkaComparisons(built builds) (all []comparison) {
 
 // manyClientsComparison runs each system with its default durability: Troupe waits for the fsync, and Kafka does not.
 func manyClientsComparison(built builds) comparison {
-	load := atRate(4000)
+	load := atRate(2000)
 	load.producers, load.partitions, load.replicas, load.duration = 1000, 100, 3, 3*time.Second
 	c := built.besideKafka(comparison{
 		name: "3 brokers, 1,000 producers, 100 consumers, default durability", load: load,
@@ -90,6 +90,7 @@ func manyClientsComparison(built builds) comparison {
 		},
 	}, franz{}, 3, true)
 	c.base.start = built.kafkaStarter(3, false)
+	c.base.leastWarmUp = 7 * time.Minute // this load leaves little CPU time for the compilers of three JVMs
 	return c
 }
 

@@ -11,7 +11,7 @@ import (
 
 const (
 	warmUpStep    = 5 * time.Second // shortest time over which the warm-up measures the CPU time
-	longestWarmUp = 3 * time.Minute // no step begins later
+	longestWarmUp = 3 * time.Minute // no step begins later, unless a side has a longer minimum
 
 	// A JVM compiles in bursts, and its CPU time can stay level between two of them. So its warm-up has a larger minimum.
 	leastWarmUpOfJVM = 90 * time.Second
@@ -23,7 +23,7 @@ const (
 func (r *runner) warmUp(ctx context.Context, progress io.Writer, with sampler) error {
 	var perRun []float64 // for each step
 	for spent := time.Duration(0); spent < r.leastWarmUp || isFalling(perRun); {
-		if spent >= longestWarmUp {
+		if spent >= max(longestWarmUp, r.leastWarmUp) {
 			fmt.Fprintln(progress, "  the warm-up has reached its time limit, although the CPU time may still fall")
 			break
 		}
