@@ -81,14 +81,22 @@ func (l *Log) trimEpochs(start wire.Offset) {
 	}
 }
 
+// hasOnlyNewEpochs returns whether the epoch file lacks the newest epochs, but is right otherwise. Only then can its write wait: the
+// file also confirms the log start (recovery.findStart).
+func (l *Log) hasOnlyNewEpochs() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.epochsAdded && !l.epochsDirty
+}
+
 // saveEpochs durably writes the epoch file if the epochs have changed.
 func (l *Log) saveEpochs() error {
 	l.mu.Lock()
-	dirty, content := l.epochsDirty, []byte(nil)
+	dirty, content := l.epochsAdded || l.epochsDirty, []byte(nil)
 	if dirty {
 		content = encodeEpochs(l.epochs)
 	}
-	l.epochsDirty = false
+	l.epochsAdded, l.epochsDirty = false, false
 	l.mu.Unlock()
 	if !dirty {
 		return nil

@@ -147,12 +147,7 @@ func (k *keeper) tick() {
 		}
 		d.handleError("write the index of", job.log, err)
 	}
-	for _, l := range tracked {
-		l.tracked.Store(false) // first, so that an append during advanceRecoveryPoint puts the log into k.tracked again
-		if !k.advanceRecoveryPoint(l) {
-			d.track(l)
-		}
-	}
+	k.advanceRecoveryPoints(tracked)
 	if err := d.writeCheckpoints(); err != nil {
 		d.handleError("write the checkpoints of", nil, err)
 	}
@@ -191,65 +186,6 @@ func (d *Dir) syncBefore(removals []removal) (unsynced map[string]bool) {
 		}
 	}
 	return unsynced
-}
-
-// advanceRecoveryPoint moves the recovery point of a log up to its flushed offset. It returns true if nothing is left
-// to do for the log.
-func (k *keeper) advanceRecoveryPoint(l *Log) bool {
-	if l.closed.Load() {
-		return true
-	}
-	flushed := l.FlushedOffset()
-	if flushed < l.EndOffset() {
-		k.dir.syncer.request(l)
-	}
-	if err := l.saveForRecovery(); err != nil {
-		k.dir.handleError("checkpoint", l, err)
-		return false
-	}
-	l.removeReplaced(flushed)
-	k.dir.setRecoveryPoint(l, flushed)
-	return flushed == l.EndOffset()
-}
-
-// saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery
-// does not read the batches below the recovery point, so it needs these files.
-//
-// The keeper and Close must not run saveForRecovery at the same time. The second caller would find nothing to save, and would move the
-// recovery point before the first caller's write has succeeded.
-func (l *Log) saveForRecovery() error {
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	l.mu.RLock()
-	sealed := slices.Clone(l.unindexed)
-	active := l.active()
-	behind := active.indexes.loaded && active.size-active.indexes.indexedTo >= indexFlushBytes
-	l.mu.RUnlock()
-	indexed := make(map[*segment]bool, len(sealed))
-	for _, s := range sealed {
-		if err := l.writeIndexes(s); err != nil {
-			return err
-		}
-		indexed[s] = true
-	}
-	if len(sealed) > 0 {
-		l.mu.Lock()
-		// Retention may have removed some of these segments from the list meanwhile.
-		l.unindexed = slices.DeleteFunc(l.unindexed, func(s *segment) bool { return indexed[s] })
-		l.mu.Unlock()
-	}
-	if behind {
-		if err := l.writeIndexes(active); err != nil {
-			return err
-		}
-	}
-	if err := l.saveDamage(); err != nil {
-		return err
-	}
-	if err := l.saveCompaction(); err != nil {
-		return err
-	}
-	return l.saveEpochs()
 }
 
 // writeSnapshot writes a producer snapshot. The file is usually not synced, since its checksum reveals an incomplete write. If

@@ -240,7 +240,7 @@ func (l *Log) addEpoch(h *record.Header) {
 		start = min(start, l.StartOffset())
 	}
 	l.epochs = append(l.epochs, EpochStart{h.LeaderEpoch, start})
-	l.epochsDirty = true
+	l.epochsAdded = true
 }
 
 // handleInvalid truncates the log at an invalid batch. It returns an error if the batch is damaged rather than torn,

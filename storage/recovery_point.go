@@ -1,0 +1,116 @@
+package storage
+
+import "slices"
+
+// maxNewEpochs is the number of logs whose new leader epochs one tick saves. Each takes two fsyncs, and an election or a new topic can
+// begin an epoch in thousands of logs at once. A long tick would delay the syncs of logs without LogConfig.Fsync. It would also block
+// the syncer, which needs keeper.ticking for a truncation.
+const maxNewEpochs = 512
+
+// advanceRecoveryPoints advances the recovery points of the tracked logs, and tracks those again that have work left.
+func (k *keeper) advanceRecoveryPoints(tracked []*Log) {
+	advance := func(l *Log) {
+		l.tracked.Store(false) // first, so that an append during advanceRecoveryPoint puts the log into k.tracked again
+		if !k.advanceRecoveryPoint(l) {
+			k.dir.track(l)
+		}
+	}
+	var unsaved []*Log
+	for _, l := range tracked {
+		if !l.closed.Load() && l.hasOnlyNewEpochs() {
+			unsaved = append(unsaved, l)
+		} else {
+			advance(l)
+		}
+	}
+	n := min(len(unsaved), maxNewEpochs)
+	k.postponeEpochs(unsaved[n:])
+	inParallel(n, syncConcurrency, func(i int) error {
+		advance(unsaved[i])
+		return nil
+	})
+}
+
+// postponeEpochs syncs and saves logs, except for their new epochs. The logs keep their recovery points, so recovery would read
+// these epochs from the batches. They come first in the next tick.
+func (k *keeper) postponeEpochs(logs []*Log) {
+	for _, l := range logs {
+		if l.closed.Load() {
+			continue
+		}
+		if l.FlushedOffset() < l.EndOffset() {
+			k.dir.syncer.request(l)
+		}
+		l.saving.Lock()
+		err := l.saveAllButEpochs()
+		l.saving.Unlock()
+		k.dir.handleError("checkpoint", l, err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.tracked = slices.Insert(k.tracked, 0, logs...)
+}
+
+// advanceRecoveryPoint moves the recovery point of a log up to its flushed offset. It returns true if nothing is left
+// to do for the log.
+func (k *keeper) advanceRecoveryPoint(l *Log) bool {
+	if l.closed.Load() {
+		return true
+	}
+	flushed := l.FlushedOffset()
+	if flushed < l.EndOffset() {
+		k.dir.syncer.request(l)
+	}
+	if err := l.saveForRecovery(); err != nil {
+		k.dir.handleError("checkpoint", l, err)
+		return false
+	}
+	l.removeReplaced(flushed)
+	k.dir.setRecoveryPoint(l, flushed)
+	return flushed == l.EndOffset()
+}
+
+// saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery
+// does not read the batches below the recovery point, so it needs these files.
+//
+// The keeper and Close must not run saveForRecovery at the same time. The second caller would find nothing to save, and would move the
+// recovery point before the first caller's write has succeeded.
+func (l *Log) saveForRecovery() error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	if err := l.saveAllButEpochs(); err != nil {
+		return err
+	}
+	return l.saveEpochs()
+}
+
+// saveAllButEpochs is the first part of saveForRecovery. The caller holds l.saving.
+func (l *Log) saveAllButEpochs() error {
+	l.mu.RLock()
+	sealed := slices.Clone(l.unindexed)
+	active := l.active()
+	behind := active.indexes.loaded && active.size-active.indexes.indexedTo >= indexFlushBytes
+	l.mu.RUnlock()
+	indexed := make(map[*segment]bool, len(sealed))
+	for _, s := range sealed {
+		if err := l.writeIndexes(s); err != nil {
+			return err
+		}
+		indexed[s] = true
+	}
+	if len(sealed) > 0 {
+		l.mu.Lock()
+		// Retention may have removed some of these segments from the list meanwhile.
+		l.unindexed = slices.DeleteFunc(l.unindexed, func(s *segment) bool { return indexed[s] })
+		l.mu.Unlock()
+	}
+	if behind {
+		if err := l.writeIndexes(active); err != nil {
+			return err
+		}
+	}
+	if err := l.saveDamage(); err != nil {
+		return err
+	}
+	return l.saveCompaction()
+}
