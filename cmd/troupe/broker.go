@@ -238,6 +238,7 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 	}
 	ready := broker.Ready()
 	serves(ready)
+	awaitUnfencing(ctx, broker.CheckReady)
 	line := fmt.Sprintf("ready kafka=%s cluster=%s admin=%s data=%s cluster_id=%s broker_id=%d",
 		ready.Kafka, ready.Cluster, ready.Admin, ready.Data, ready.ClusterID, ready.BrokerID)
 	if len(ready.Listeners) > 1 {
@@ -260,6 +261,22 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 	}
 	log.logger.Info("stopped")
 	return nil
+}
+
+// unfencingWait limits how long the line "ready" waits for the controller. A broker that stays fenced still answers diagnoses, so
+// the operator needs its addresses.
+const unfencingWait = 3 * time.Second
+
+// awaitUnfencing waits until check returns nil. A broker of a cluster starts fenced, so a script that continues at once could
+// neither elect this broker nor place a replica on it.
+func awaitUnfencing(ctx context.Context, check func() error) {
+	ctx, cancel := context.WithTimeout(ctx, unfencingWait)
+	defer cancel()
+	poll := time.NewTicker(5 * time.Millisecond)
+	defer poll.Stop()
+	for ctx.Err() == nil && check() != nil {
+		<-poll.C
+	}
 }
 
 // allowFaults lets clients with the chaos token inject faults into the disks, the links and the clock of a broker. It returns a

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // runningBroker is a troupe broker in a process of its own.
@@ -166,5 +169,22 @@ func TestBrokerLogsIgnoredKafkaSettingsOnce(t *testing.T) {
 	broker.stop(t, syscall.SIGTERM)
 	if n := strings.Count(broker.stderr.String(), "num.network.threads zookeeper.connect"); n != 1 {
 		t.Errorf("log lines with the settings = %d, want 1:\n%s", n, broker.stderr)
+	}
+}
+
+func TestReadyLineWaitsForUnfencingButNotForever(t *testing.T) {
+	for _, fenced := range []time.Duration{0, time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			begun := time.Now()
+			awaitUnfencing(t.Context(), func() error {
+				if time.Since(begun) < fenced {
+					return errors.New("fenced")
+				}
+				return nil
+			})
+			if got, want := time.Since(begun), min(fenced, unfencingWait); got.Truncate(10*time.Millisecond) != want {
+				t.Errorf("wait for a broker that is fenced for %v = %v, want %v", fenced, got, want)
+			}
+		})
 	}
 }

@@ -74,7 +74,7 @@ func must(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
 	got := inProcess(t, stdin, args...)
 	if got.code != exitDone {
-		t.Fatalf("troupe %s: exit code = %d, want 0; stderr: %s", strings.Join(args, " "), got.code, got.err)
+		t.Fatalf("troupe %s: exit code = %d, want 0; stdout: %.2000s; stderr: %s", strings.Join(args, " "), got.code, got.out, got.err)
 	}
 	return got.out
 }
