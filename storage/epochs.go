@@ -81,24 +81,23 @@ func (l *Log) trimEpochs(start wire.Offset) {
 	}
 }
 
-// hasOnlyNewEpochs returns whether the epoch file lacks the newest epochs, but is right otherwise. Only then can its write wait: the
-// file also confirms the log start (recovery.findStart).
-func (l *Log) hasOnlyNewEpochs() bool {
+// unsavedEpochs returns whether epochs have begun since the epoch file was written, and whether they have changed in another way.
+func (l *Log) unsavedEpochs() (added, changed bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.epochsAdded && !l.epochsDirty
+	return l.epochsAdded, l.epochsDirty
 }
 
 // saveEpochs durably writes the epoch file if the epochs have changed.
 func (l *Log) saveEpochs() error {
 	l.mu.Lock()
-	dirty, content := l.epochsAdded || l.epochsDirty, []byte(nil)
-	if dirty {
+	added, changed, content := l.epochsAdded, l.epochsDirty, []byte(nil)
+	if added || changed {
 		content = encodeEpochs(l.epochs)
 	}
 	l.epochsAdded, l.epochsDirty = false, false
 	l.mu.Unlock()
-	if !dirty {
+	if content == nil {
 		return nil
 	}
 	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochFile), content, durably)
@@ -107,7 +106,7 @@ func (l *Log) saveEpochs() error {
 	}
 	if err != nil {
 		l.mu.Lock()
-		l.epochsDirty = true
+		l.epochsAdded, l.epochsDirty = l.epochsAdded || added, l.epochsDirty || changed
 		l.mu.Unlock()
 	}
 	return err

@@ -2,33 +2,49 @@ package storage
 
 import "slices"
 
-// maxNewEpochs is the number of logs whose new leader epochs one tick saves. Each takes two fsyncs, and an election or a new topic can
-// begin an epoch in thousands of logs at once. A long tick would delay the syncs of logs without LogConfig.Fsync. It would also block
-// the syncer, which needs keeper.ticking for a truncation.
-const maxNewEpochs = 512
+// epochsPerStep is the number of epoch files that a tick writes between two looks at the clock.
+const epochsPerStep = 4 * syncConcurrency
 
 // advanceRecoveryPoints advances the recovery points of the tracked logs, and tracks those again that have work left.
+//
+// An epoch file takes two fsyncs, and an election or a new topic can begin an epoch in thousands of logs at once. A long tick
+// would delay the syncs of logs without LogConfig.Fsync. It would also block the syncer, which needs keeper.ticking for a
+// truncation. So these files are written in parallel, and new epochs only until the next tick is due.
 func (k *keeper) advanceRecoveryPoints(tracked []*Log) {
-	advance := func(l *Log) {
-		l.tracked.Store(false) // first, so that an append during advanceRecoveryPoint puts the log into k.tracked again
-		if !k.advanceRecoveryPoint(l) {
-			k.dir.track(l)
-		}
-	}
-	var unsaved []*Log
+	cfg := &k.dir.cfg
+	due := cfg.Now().Add(cfg.CheckpointInterval)
+	var now, mayWait []*Log
 	for _, l := range tracked {
-		if !l.closed.Load() && l.hasOnlyNewEpochs() {
-			unsaved = append(unsaved, l)
-		} else {
-			advance(l)
+		switch added, changed := l.unsavedEpochs(); {
+		case changed: // cannot wait, because the file also confirms the log start (recovery.findStart)
+			now = append(now, l)
+		case added:
+			mayWait = append(mayWait, l)
+		default:
+			k.checkpoint(l)
 		}
 	}
-	n := min(len(unsaved), maxNewEpochs)
-	k.postponeEpochs(unsaved[n:])
-	inParallel(n, syncConcurrency, func(i int) error {
-		advance(unsaved[i])
+	k.checkpointAll(now)
+	for more := true; more && len(mayWait) > 0; more = cfg.Now().Before(due) {
+		n := min(len(mayWait), epochsPerStep)
+		k.checkpointAll(mayWait[:n])
+		mayWait = mayWait[n:]
+	}
+	k.postponeEpochs(mayWait)
+}
+
+func (k *keeper) checkpointAll(logs []*Log) {
+	inParallel(len(logs), syncConcurrency, func(i int) error {
+		k.checkpoint(logs[i])
 		return nil
 	})
+}
+
+func (k *keeper) checkpoint(l *Log) {
+	l.tracked.Store(false) // first, so that an append during advanceRecoveryPoint puts the log into k.tracked again
+	if !k.advanceRecoveryPoint(l) {
+		k.dir.track(l)
+	}
 }
 
 // postponeEpochs syncs and saves logs, except for their new epochs. The logs keep their recovery points, so recovery would read

@@ -1,20 +1,28 @@
 package storage
 
 import (
+	"log/slog"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
-
-	"github.com/troupe-mq/troupe/wire/slow"
+	"time"
 )
 
-func TestTickSyncsAllLogsButLimitsEpochFiles(t *testing.T) {
-	slow.Test(t)
+func TestLongTickSyncsAllLogsAndPostponesOnlyNewEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path, cfg, ref := memoryDir(t), testLogConfig(), testRef()
-		d := openDir(t, path)
+		var elapsed, step atomic.Int64
+		dirCfg := testDirConfig()
+		dirCfg.Now = func() time.Time { return testNow.Add(time.Duration(elapsed.Add(step.Load()))) }
+		d, err := OpenDir(quickFS{}, path, dirCfg, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = d.Close() }()
 		cfg.Fsync = false
 		var logs []*Log
-		for ref.Partition = range int32(maxNewEpochs + 2) {
+		for ref.Partition = range int32(epochsPerStep + 2) {
 			l, err := d.OpenLog(ref, cfg)
 			if err != nil {
 				t.Fatal(err)
@@ -22,13 +30,14 @@ func TestTickSyncsAllLogsButLimitsEpochFiles(t *testing.T) {
 			fill(t, l, 1, 1)
 			logs = append(logs, l)
 		}
-		last, trimmed := logs[maxNewEpochs], logs[maxNewEpochs+1]
+		last, trimmed := logs[epochsPerStep], logs[epochsPerStep+1]
 		trimmed.SetHighWatermark(2)
 		if err := trimmed.AdvanceStart(1); err != nil { // its epoch file must confirm the new start at once
 			t.Fatal(err)
 		}
 		syncLog(t, last)
 		fill(t, last, 1, 2)
+		step.Store(int64(dirCfg.CheckpointInterval)) // as with a very slow disk
 		d.keeper.tick()
 		synctest.Wait()
 		for i, l := range logs {
@@ -51,8 +60,17 @@ func TestTickSyncsAllLogsButLimitsEpochFiles(t *testing.T) {
 			fill(t, l, 1, 3)
 		}
 		d.keeper.tick()
-		if last.hasOnlyNewEpochs() || d.recoveryPoint(last) == 0 {
+		if last.epochsAdded || d.recoveryPoint(last) == 0 {
 			t.Error("the log that has waited was not saved in the second tick, want it before the logs with newer epochs")
+		}
+
+		step.Store(0)
+		for _, l := range logs {
+			fill(t, l, 1, 4)
+		}
+		d.keeper.tick()
+		if i := slices.IndexFunc(logs, func(l *Log) bool { return l.epochsAdded }); i >= 0 {
+			t.Errorf("log %d has unsaved epochs after a quick tick, want none", i)
 		}
 	})
 }
