@@ -61,7 +61,8 @@ too; TROUPE_ variables override them. A variable such as TROUPE_DEFAULT_LOG_DIRS
 sizes may have a unit: log.retention.ms=7d, log.segment.bytes=1GB. If there are several data directories, the first
 contains the metadata (__cluster_metadata) and must stay the first. The order of the others does not matter.
 
-As soon as the broker serves clients, it writes one line with its addresses to stdout:
+As soon as the broker serves clients, it writes one line with its addresses to stdout. If the controller has not
+unfenced the broker yet, the line waits up to 3 seconds for that:
   ready kafka=H:P cluster=H:P admin=H:P data=DIR,DIR cluster_id=ID broker_id=N
 If there are several listeners, the line ends with listeners=NAME://H:P,NAME://H:P. The log goes to stderr.`
 
@@ -238,21 +239,13 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 	}
 	ready := broker.Ready()
 	serves(ready)
-	awaitUnfencing(ctx, broker.CheckReady)
-	line := fmt.Sprintf("ready kafka=%s cluster=%s admin=%s data=%s cluster_id=%s broker_id=%d",
-		ready.Kafka, ready.Cluster, ready.Admin, ready.Data, ready.ClusterID, ready.BrokerID)
-	if len(ready.Listeners) > 1 {
-		line += " listeners=" + strings.Join(ready.Listeners, ",")
-	}
-	_, _ = fmt.Fprintln(stdout, line)
-	manager.ready("serving clients at " + ready.Kafka)
-
-	var ended error
-	select {
-	case <-ctx.Done():
+	ended := awaitEnd(ctx, broker.Ended(), broker.CheckReady, func() {
+		_, _ = fmt.Fprintln(stdout, formatReady(&ready))
+		manager.ready("serving clients at " + ready.Kafka)
+	})
+	if ctx.Err() != nil {
 		log.logger.Info("stopping")
 		manager.stopping()
-	case ended = <-broker.Ended():
 	}
 	stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
@@ -267,16 +260,35 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 // the operator needs its addresses.
 const unfencingWait = 3 * time.Second
 
-// awaitUnfencing waits until check returns nil. A broker of a cluster starts fenced, so a script that continues at once could
-// neither elect this broker nor place a replica on it.
-func awaitUnfencing(ctx context.Context, check func() error) {
-	ctx, cancel := context.WithTimeout(ctx, unfencingWait)
-	defer cancel()
-	poll := time.NewTicker(5 * time.Millisecond)
+// awaitEnd waits until ctx ends, or until the broker ends by itself, and then returns the broker's error. Meanwhile it calls announce
+// once, when check returns nil or after unfencingWait. A broker of a cluster starts fenced. After an earlier announcement, a script
+// could neither elect this broker nor place a replica on it.
+func awaitEnd(ctx context.Context, ended <-chan error, check func() error, announce func()) error {
+	const interval = 5 * time.Millisecond
+	poll := time.NewTicker(interval)
 	defer poll.Stop()
-	for ctx.Err() == nil && check() != nil {
-		<-poll.C
+	for waited := time.Duration(0); ; waited += interval {
+		if waited >= unfencingWait || check() == nil {
+			poll.Stop()
+			announce()
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return nil
+		case err := <-ended:
+			return err
+		}
 	}
+}
+
+func formatReady(ready *node.Ready) string {
+	line := fmt.Sprintf("ready kafka=%s cluster=%s admin=%s data=%s cluster_id=%s broker_id=%d",
+		ready.Kafka, ready.Cluster, ready.Admin, ready.Data, ready.ClusterID, ready.BrokerID)
+	if len(ready.Listeners) > 1 {
+		line += " listeners=" + strings.Join(ready.Listeners, ",")
+	}
+	return line
 }
 
 // allowFaults lets clients with the chaos token inject faults into the disks, the links and the clock of a broker. It returns a

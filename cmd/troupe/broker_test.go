@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -173,17 +174,28 @@ func TestBrokerLogsIgnoredKafkaSettingsOnce(t *testing.T) {
 }
 
 func TestReadyLineWaitsForUnfencingButNotForever(t *testing.T) {
-	for _, fenced := range []time.Duration{0, time.Second, time.Hour} {
+	for _, tc := range []struct {
+		fenced, runs time.Duration
+		want         []time.Duration
+	}{
+		{0, time.Minute, []time.Duration{0}},
+		{time.Second, time.Minute, []time.Duration{time.Second}},
+		{time.Hour, time.Minute, []time.Duration{unfencingWait}},
+		{time.Hour, time.Second, nil},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			begun := time.Now()
-			awaitUnfencing(t.Context(), func() error {
-				if time.Since(begun) < fenced {
+			begun, ended, failure := time.Now(), make(chan error, 1), errors.New("failed")
+			time.AfterFunc(tc.runs, func() { ended <- failure })
+			check := func() error {
+				if time.Since(begun) < tc.fenced {
 					return errors.New("fenced")
 				}
 				return nil
-			})
-			if got, want := time.Since(begun), min(fenced, unfencingWait); got.Truncate(10*time.Millisecond) != want {
-				t.Errorf("wait for a broker that is fenced for %v = %v, want %v", fenced, got, want)
+			}
+			var got []time.Duration
+			err := awaitEnd(t.Context(), ended, check, func() { got = append(got, time.Since(begun)) })
+			if !errors.Is(err, failure) || !slices.Equal(got, tc.want) {
+				t.Errorf("fenced for %v, failed after %v: announcements at %v, error %v; want %v and the failure", tc.fenced, tc.runs, got, err, tc.want)
 			}
 		})
 	}
