@@ -158,6 +158,9 @@ func measureIdlePartitions(ctx context.Context, b *bench) (found []figure, err e
 				err = writeToEach(ctx, s, w)
 			}
 		}
+		if err == nil {
+			err = awaitIdle(ctx, s)
+		}
 		var each []float64
 		for len(each) < 30 && err == nil {
 			var bytes int64

@@ -59,6 +59,9 @@ func searchRate(first float64, sustains func(rate float64) (bool, error)) (float
 	good, bad := 0.0, math.Inf(1)
 	for rate := first; bad > 1.1*good && rate >= first/8; {
 		sustained, err := sustains(rate)
+		if err == nil && !sustained { // otherwise one pause of the machine would limit the whole search
+			sustained, err = sustains(rate)
+		}
 		switch {
 		case err != nil:
 			return 0, fmt.Errorf("at %s records/s: %w", number(rate), err)

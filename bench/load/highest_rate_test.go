@@ -29,3 +29,14 @@ func TestManyClientsMeasureEachRecordOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchRepeatsFailedStep(t *testing.T) {
+	steps := 0
+	got, err := searchRate(1000, func(rate float64) (bool, error) {
+		steps++
+		return steps > 1 && rate <= 4000, nil
+	})
+	if got != 4000 || err != nil {
+		t.Errorf("highest rate after a disturbed first step = %v, %v, want 4000", got, err)
+	}
+}
