@@ -76,7 +76,12 @@ func (b *Broker) largestLogs() map[*storage.Dir][]wire.LogSize {
 		wire.LogSize
 		dir *storage.Dir
 	}
-	var all []sized
+	// The slices get their sizes in advance. Growing them would make most of the garbage of an idle broker with many partitions.
+	count := 0
+	for range b.partitions.Each {
+		count++
+	}
+	all := make([]sized, 0, count)
 	b.partitions.Each(func(p *replica.Partition) bool {
 		if log := p.Log(); log != nil && log.Size() > 0 {
 			all = append(all, sized{wire.LogSize{TopicPartition: p.TP, Bytes: log.Size()}, log.Dir()})
@@ -89,6 +94,9 @@ func (b *Broker) largestLogs() map[*storage.Dir][]wire.LogSize {
 	}
 	byDir := make(map[*storage.Dir][]wire.LogSize, len(b.dirs))
 	for _, log := range all {
+		if byDir[log.dir] == nil {
+			byDir[log.dir] = make([]wire.LogSize, 0, len(all)/len(b.dirs))
+		}
 		byDir[log.dir] = append(byDir[log.dir], log.LogSize)
 	}
 	return byDir
