@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -103,15 +102,12 @@ func (c *comparer) flags(set *pflag.FlagSet) {
 }
 
 func (c *comparer) run(ctx context.Context, progress io.Writer, all []comparison) (report, error) {
-	pattern, err := regexp.Compile(c.only)
+	chosen, err := selected(c.only, all, func(one comparison) string { return one.name })
 	if err != nil {
 		return nil, err
 	}
 	var found ratios
-	for _, one := range all {
-		if !pattern.MatchString(one.name) {
-			continue
-		}
+	for _, one := range chosen {
 		one.load.records = max(int64(float64(one.load.records)*c.scale), 1)
 		more, err := c.compare(ctx, progress, one)
 		if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"time"
 
@@ -48,20 +47,17 @@ func figuresScenario(name, short string, all []measurement) scenario {
 	}
 	only := ""
 	return scenario{
-		name: name, short: short, long: long.String(), example: name + " --only " + all[0].name,
+		name: name, short: short, long: long.String(), example: name + " --only '^" + all[0].name + "'",
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&only, "only", "", "take only measurements whose name matches this regular expression")
 		},
 		run: func(ctx context.Context, b *bench) (report, error) {
-			pattern, err := regexp.Compile(only)
+			chosen, err := selected(only, all, func(m measurement) string { return m.name })
 			if err != nil {
 				return nil, err
 			}
 			var taken figures
-			for _, m := range all {
-				if !pattern.MatchString(m.name) {
-					continue
-				}
+			for _, m := range chosen {
 				fmt.Fprintln(b.progress, m.name)
 				found, err := m.take(ctx, b)
 				if err != nil {
