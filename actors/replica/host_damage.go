@@ -36,6 +36,9 @@ type conditionTick struct{ tp wire.TopicPartition }
 // conditionPause is how long to wait before a condition is reported again.
 const conditionPause = time.Second
 
+// upgradePause is the same for a controller that is too old for the report.
+const upgradePause = 5 * time.Second
+
 // conditions has the newest condition of each replica whose condition is being reported. Each replica has only one
 // report at a time. Otherwise a delayed old report could overwrite a newer one.
 type conditions map[wire.TopicPartition]metadata.ReplicaCondition
@@ -68,8 +71,12 @@ func (h *Host) onConditionReported(msg *conditionReported) {
 	case msg.err != nil && wire.Code(msg.err).Retriable():
 		h.Sys.SendAfter(conditionPause, h.self, &conditionTick{msg.tp})
 		return
-	case wire.Code(msg.err) == wire.UnsupportedVersion:
-		h.leaveDamaged(msg)
+	case wire.Code(msg.err) == wire.InvalidRequest: // the answer of a controller that does not know the command
+		if h.conditions[msg.tp] == metadata.ReplicaDamaged {
+			h.leaveDamaged(msg.tp)
+			h.Sys.SendAfter(upgradePause, h.self, &conditionTick{msg.tp})
+			return
+		}
 	case h.conditions[msg.tp] != msg.condition:
 		h.onConditionTick(&conditionTick{msg.tp})
 		return
@@ -80,11 +87,14 @@ func (h *Host) onConditionReported(msg *conditionReported) {
 }
 
 // leaveDamaged makes another replica lead instead of a damaged one. It is needed only if the controller has an older
-// version, which does not support reports of replica conditions.
-func (h *Host) leaveDamaged(msg *conditionReported) {
-	state, _ := h.Sys.Image.Load().Partition(msg.tp.Topic, msg.tp.Partition)
-	if msg.condition == metadata.ReplicaDamaged && state.Leader == h.Sys.Self && len(state.ISR) > 1 {
-		h.inform(metadata.LoseTails{Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replicas: []wire.TopicPartition{msg.tp}})
+// version, which does not support reports of replica conditions. A damaged follower has to wait then, because its refill
+// needs a new leader epoch.
+func (h *Host) leaveDamaged(tp wire.TopicPartition) {
+	state, _ := h.Sys.Image.Load().Partition(tp.Topic, tp.Partition)
+	if state.Leader == h.Sys.Self && len(state.ISR) > 1 {
+		h.inform(metadata.LoseTails{Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replicas: []wire.TopicPartition{tp}})
+	} else if len(state.Replicas) > 1 {
+		h.Sys.Logger.Warn("controller is too old to repair a damaged replica: upgrade the other brokers, or restart this one", "actor", NameOf(tp))
 	}
 }
 

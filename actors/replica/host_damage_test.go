@@ -1,25 +1,37 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
+	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// commandLog is a controller that only records the commands that are passed to Report.
-type commandLog struct{ reported []metadata.Command }
+// commandLog is a controller that only records the commands that are passed to Report and RequestError.
+type commandLog struct{ reported, requested []metadata.Command }
 
 func (c *commandLog) Request(metadata.Command, func(any, error)) {}
-func (c *commandLog) RequestError(metadata.Command, func(error)) {}
+func (c *commandLog) RequestError(command metadata.Command, _ func(error)) {
+	c.requested = append(c.requested, command)
+}
+
 func (c *commandLog) Report(command metadata.Command, _ func()) {
 	c.reported = append(c.reported, command)
 }
 
 func TestAnotherReplicaReplacesDamagedLeaderIfControllerHasOlderVersion(t *testing.T) {
+	synctest.Test(t, reportDamageToOldController)
+}
+
+func reportDamageToOldController(t *testing.T) {
 	topic := wire.TopicID{1}
 	image := metadata.NewImage()
 	for _, command := range []metadata.Command{
@@ -36,19 +48,36 @@ func TestAnotherReplicaReplacesDamagedLeaderIfControllerHasOlderVersion(t *testi
 		image = next
 	}
 	state, _ := image.Partition(topic, 0)
-	sys := system.New(system.Config{Self: state.Leader, Incarnation: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
-	defer func() { _ = sys.Shutdown(t.Context()) }()
-	sys.Image.Store(image.Local(state.Leader, nil))
-	controller := &commandLog{}
-	h := NewHost(HostConfig{Sys: sys, Controller: controller})
-	h.onConditionReported(&conditionReported{
-		replicaCondition{wire.TopicPartition{Topic: topic}, metadata.ReplicaDamaged},
-		wire.Errorf(wire.UnsupportedVersion, "this controller is too old"),
-	})
-	if len(controller.reported) != 1 {
-		t.Fatalf("reported commands = %d, want 1, which makes another replica lead", len(controller.reported))
-	}
-	if lost, ok := controller.reported[0].(metadata.LoseTails); !ok || lost.Broker != state.Leader {
-		t.Errorf("reported command = %+v, want LoseTails of broker %d, which removes its replica from the ISR", controller.reported[0], state.Leader)
+	for _, self := range state.Replicas {
+		sys := system.New(system.Config{Self: self, Incarnation: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		t.Cleanup(func() { _ = sys.Shutdown(context.Background()) })
+		sys.Image.Store(image.Local(self, nil))
+		controller, ticks := &commandLog{}, make(chan *conditionTick, 1)
+		h := NewHost(HostConfig{Sys: sys, Controller: controller})
+		var err error
+		h.self, err = sys.SpawnVital("host", func() actor.Actor {
+			return actor.ReceiveFunc(func(ctx actor.Context) {
+				if tick, ok := ctx.Message().(*conditionTick); ok {
+					ticks <- tick
+				}
+			})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		damaged := replicaCondition{wire.TopicPartition{Topic: topic}, metadata.ReplicaDamaged}
+		h.onReplicaCondition(&damaged)
+		h.onConditionReported(&conditionReported{damaged, wire.Errorf(wire.InvalidRequest, "the command cannot be read: command of kind 24")})
+		var want []metadata.Command
+		if self == state.Leader {
+			want = append(want, metadata.LoseTails{Broker: self, Incarnation: 1, Replicas: []wire.TopicPartition{damaged.tp}})
+		}
+		if !reflect.DeepEqual(controller.reported, want) {
+			t.Fatalf("commands of broker %d after the refusal = %+v, want %+v", self, controller.reported, want)
+		}
+		h.onConditionTick(<-ticks)
+		if got := controller.requested; len(got) != 2 || !reflect.DeepEqual(got[0], got[1]) {
+			t.Errorf("requests of broker %d after the pause = %+v, want the same report twice", self, got)
+		}
 	}
 }
