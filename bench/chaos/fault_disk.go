@@ -177,11 +177,26 @@ func (s *strike) damageFile(ctx context.Context, what string, limit extent, chan
 		return err
 	}
 	found, err := s.readReplica(ctx, on, damaged)
+	if errors.Is(found, errNeedsRestart) {
+		err = s.restartToRepair(ctx, on, damaged)
+	}
 	if found != nil {
 		s.describe(" (found: %v)", found)
 		s.Effect = append(s.Effect, "damage")
 	}
 	return err
+}
+
+// errNeedsRestart has the words with which a damaged follower asks for its restart, under a controller of the first release.
+var errNeedsRestart = errors.New("controller is too old to repair a damaged replica")
+
+// restartToRepair restarts a broker, and returns an error unless its replica can be read completely afterwards.
+func (s *strike) restartToRepair(ctx context.Context, id int32, place history.Place) error {
+	broker := slices.Index(s.cluster.Members, s.cluster.Member(id))
+	if err := errors.Join(s.act(ctx, broker, ActTerm), s.act(ctx, broker, ActStart)); err != nil {
+		return err
+	}
+	return errors.Join(s.readReplica(ctx, id, place))
 }
 
 // pickSegment returns a random segment in a broker's directory, for which limit returns a size above 0. It also returns this
@@ -233,6 +248,9 @@ func (s *strike) readReplica(ctx context.Context, broker int32, place history.Pl
 		switch err := kerr.ErrorForCode(got.ErrorCode); {
 		case errors.Is(err, kerr.CorruptMessage), errors.Is(err, kerr.KafkaStorageError):
 			damage = err
+			return true, nil
+		case err != nil && strings.Contains(s.cluster.Member(broker).Process().Log(), errNeedsRestart.Error()):
+			damage = errNeedsRestart
 			return true, nil
 		case err != nil:
 			return false, err
