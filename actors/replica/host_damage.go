@@ -94,7 +94,8 @@ func (h *Host) leaveDamaged(tp wire.TopicPartition) {
 	if state.Leader == h.Sys.Self && len(state.ISR) > 1 {
 		h.inform(metadata.LoseTails{Broker: h.Sys.Self, Incarnation: h.Sys.Incarnation, Replicas: []wire.TopicPartition{tp}})
 	} else if len(state.Replicas) > 1 {
-		h.Sys.Logger.Warn("controller is too old to repair a damaged replica: upgrade the other brokers, or restart this one", "actor", NameOf(tp))
+		h.Sys.Logger.Warn("controller is too old to repair a damaged replica: "+
+			"upgrade the other brokers, or restart this one while the other replicas are in sync", "actor", NameOf(tp))
 	}
 }
 

@@ -190,13 +190,17 @@ func (s *strike) damageFile(ctx context.Context, what string, limit extent, chan
 // errNeedsRestart has the words with which a damaged follower asks for its restart, under a controller of the first release.
 var errNeedsRestart = errors.New("controller is too old to repair a damaged replica")
 
-// restartToRepair restarts a broker, and returns an error unless its replica can be read completely afterwards.
+// restartToRepair restarts a broker, and returns an error unless its replica can be read completely afterwards. A restart repairs
+// nothing while another fault keeps the ISR too small, because the replica then stays in the ELR. So the restart is repeated.
 func (s *strike) restartToRepair(ctx context.Context, id int32, place history.Place) error {
 	broker := slices.Index(s.cluster.Members, s.cluster.Member(id))
-	if err := errors.Join(s.act(ctx, broker, ActTerm), s.act(ctx, broker, ActStart)); err != nil {
-		return err
-	}
-	return errors.Join(s.readReplica(ctx, id, place))
+	return until(ctx, fmt.Sprintf("repair %s on broker %d", place, id), func(context.Context) (bool, error) {
+		err := errors.Join(s.act(ctx, broker, ActTerm), s.act(ctx, broker, ActStart)) // can take longer than the limit of a step
+		if err == nil {
+			err = errors.Join(s.readReplica(ctx, id, place))
+		}
+		return err == nil, err
+	})
 }
 
 // pickSegment returns a random segment in a broker's directory, for which limit returns a size above 0. It also returns this
