@@ -57,7 +57,7 @@ type Dir struct {
 	failed       chan struct{} // closed when the directory goes offline
 	err          error         // why the directory is offline; set before the channel Dir.failed is closed
 
-	mu             sync.Mutex
+	mu             diskLock
 	identity       Identity
 	partitions     map[partitionName]*partitionState
 	recentlyClosed map[partitionName]bool // the keeper may still work on closed logs of these names

@@ -1,13 +1,36 @@
 package storage
 
-// diskLock is a lock that may be held during disk I/O. It is not a sync.Mutex, because testing/synctest stops virtual time while a
-// goroutine waits for a mutex. A test with a slow disk would then never end. The zero value blocks forever: use newDiskLock.
-type diskLock chan struct{}
+import (
+	"context"
+	"math"
+	"sync"
 
-func newDiskLock() diskLock { return make(diskLock, 1) }
+	"golang.org/x/sync/semaphore"
+)
 
-// Lock implements sync.Locker.
-func (l diskLock) Lock() { l <- struct{}{} }
+// diskLock is a lock that may be held during disk I/O. It works like a sync.RWMutex, and serves goroutines in the order of their
+// arrival. It is no mutex, because testing/synctest stops virtual time while a goroutine waits for one. A test with a slow disk would
+// then never end. The zero value is unlocked.
+type diskLock struct {
+	create sync.Once
+	shares *semaphore.Weighted // a reader takes one share, and a writer all
+}
 
-// Unlock implements sync.Locker.
-func (l diskLock) Unlock() { <-l }
+const allShares = math.MaxInt64
+
+// Lock takes the exclusive lock.
+func (l *diskLock) Lock() { l.acquire(allShares) }
+
+// Unlock releases the exclusive lock.
+func (l *diskLock) Unlock() { l.shares.Release(allShares) }
+
+// RLock takes a shared lock.
+func (l *diskLock) RLock() { l.acquire(1) }
+
+// RUnlock releases a shared lock.
+func (l *diskLock) RUnlock() { l.shares.Release(1) }
+
+func (l *diskLock) acquire(shares int64) {
+	l.create.Do(func() { l.shares = semaphore.NewWeighted(allShares) })
+	_ = l.shares.Acquire(context.Background(), shares) // fails only if the context ends
+}

@@ -50,7 +50,7 @@ type indexJob struct {
 const indexFlushBytes = 32 << 20
 
 func newKeeper(d *Dir) *keeper {
-	return &keeper{dir: d, wake: make(chan struct{}, 1), ticking: newDiskLock()}
+	return &keeper{dir: d, wake: make(chan struct{}, 1)}
 }
 
 func (k *keeper) run() {

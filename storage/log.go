@@ -90,14 +90,14 @@ type Log struct {
 	savedCompaction compactionState
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.
-	reshaping sync.Mutex
+	reshaping diskLock
 	// The mutex transacting serialises the reading of transactions, and the loading and rebuilding of their indexes. A goroutine
 	// that also needs the mutex indexing must lock the mutex transacting first.
-	transacting sync.Mutex
+	transacting diskLock
 	// The mutex indexing serialises the loading, writing and rebuilding of index files.
-	indexing sync.Mutex
+	indexing diskLock
 	// The mutex naming is locked while a segment's file is renamed, and read-locked while a file is opened by its name.
-	naming sync.RWMutex
+	naming diskLock
 
 	compactAfter atomic.Int64 // earliest time of the next compaction, ms; see cleaner.go
 }

@@ -31,7 +31,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	}
 	l := &Log{
 		dir: d, ref: ref, path: filepath.Join(d.path, name.String()), requested: -1,
-		lastSync: make(chan error, 1), saving: newDiskLock(),
+		lastSync: make(chan error, 1),
 	}
 	l.generation.Store(generations.Add(1))
 	l.stable.Store(math.MaxInt64)

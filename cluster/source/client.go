@@ -32,6 +32,8 @@ const (
 type Client struct {
 	// ClusterID is the only cluster that the client reads, unless it is "". It is set before the first call.
 	ClusterID string
+	// Dial replaces TCP and TLS, unless it is nil. It is set before the first call.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	seeds      []string
 	tls        *tls.Config // nil without TLS

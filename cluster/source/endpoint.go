@@ -87,6 +87,9 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 	if dialed, ok := ctx.Value(dialedKey{}).(*atomic.Bool); ok {
 		dialed.Store(true)
 	}
+	if c.Dial != nil {
+		return c.Dial(ctx, network, address)
+	}
 	dialer := &net.Dialer{Timeout: requestTimeout}
 	if c.tls == nil {
 		return dialer.DialContext(ctx, network, address)

@@ -7,11 +7,11 @@ import (
 )
 
 // openMirrorSource is a mirror.OpenSource.
-func openMirrorSource(addresses []string, login wire.MirrorLogin, clusterID string) (mirror.Source, error) {
+func (n *Node) openMirrorSource(addresses []string, login wire.MirrorLogin, clusterID string) (mirror.Source, error) {
 	client, err := mirrorsource.Open(addresses, login)
 	if err != nil {
 		return nil, err
 	}
-	client.ClusterID = clusterID
+	client.ClusterID, client.Dial = clusterID, n.opts.SourceDialer
 	return client, nil
 }

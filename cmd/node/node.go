@@ -2,7 +2,7 @@
 //
 //	config*.go            configuration from flags, environment and file
 //	objections.go         settings that an operator should change, and that may stop a new broker
-//	node.go               the start, step by step; node_stop.go: the stop in reverse order
+//	node.go               the start, step by step; node_stop.go: the stop in reverse order; restart.go: when a broker starts again
 //	identity.go           the broker's identity: meta.json in every log directory
 //	directories.go        log directories, also offline ones; replace_directory.go: an operator replaces a lost one
 //	bootstrap.go          a broker without a cluster founds or joins one, by the rules of cluster/bootstrap
@@ -52,6 +52,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 	"github.com/troupe-mq/troupe/wire/kafka"
@@ -95,6 +96,11 @@ type Options struct {
 	// token. The package "inject" uses both to inject faults. Defaults: no replacement, and no handler.
 	Packets func(net.PacketConn) net.PacketConn
 	Faults  http.Handler
+
+	// OpenStore opens a store of backups or tiers, and SourceDialer the connections to the source of a mirror. Tests in virtual time
+	// keep both in memory. Defaults: objects.Open, and TCP.
+	OpenStore    func(url string, access objects.Access) (objects.Store, error)
+	SourceDialer func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Ready has the addresses and the identity of a started broker.
@@ -280,7 +286,7 @@ func (n *Node) startActors(ctx context.Context) error {
 		Dirs: n.dirs, FS: n.opts.FS, RaftID: identity.RaftID, Links: linkTable{n.links, n}, GossipKeys: n.gossipKeys,
 		Metrics: actors.NewMetrics(n.registry), Memory: n.memory, Clients: &n.activity,
 		Connections: func(q *wire.ListClients) *wire.ClientList { return n.connections.List(q, nil) },
-		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels, OpenSource: openMirrorSource,
+		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels, OpenSource: n.openMirrorSource, OpenStore: n.opts.OpenStore,
 	})
 	endWarnings()
 	if err != nil {
@@ -400,8 +406,8 @@ func (n *Node) CheckReady() error {
 	return errors.New("the broker is starting or stopping")
 }
 
-// Ended delivers an error when the broker has failed or must be started again. After a YieldedError, a LeftBehindError, a
-// DirectoryBackError or ErrOutdatedMetadata, start the broker again. The caller must call Stop in every case.
+// Ended delivers an error when the broker has failed or must be started again. RunWithRestarts tells the two apart.
+// The caller must call Stop in every case.
 func (n *Node) Ended() <-chan error { return n.ended }
 
 // Broker returns the actors of the broker, for tests.

@@ -10,7 +10,6 @@ import (
 	"os/signal"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -189,9 +188,7 @@ func flagSettings(cmd *cobra.Command, set []string) ([]node.Setting, error) {
 // requests of other clients.
 const ballastBytes = 32 << 20
 
-// serve runs a broker until a signal cancels ctx, or until the broker ends by itself. It starts the broker again to
-// join another cluster (node.YieldedError, node.LeftBehindError), to use a disk that is mounted again
-// (node.DirectoryBackError), or to copy the metadata of its cluster (node.ErrOutdatedMetadata).
+// serve runs a broker until a signal cancels ctx, or until the broker ends by itself.
 func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	// If the process that reads the broker's output ends, the next write causes SIGPIPE. This signal must not end the broker.
 	signal.Ignore(syscall.SIGPIPE)
@@ -202,22 +199,9 @@ func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceM
 	ballast := make([]byte, min(ballastBytes, memory/32))
 	defer runtime.KeepAlive(ballast)
 	go returnSpareMemory(ctx)
-	for {
-		err := serveOnce(ctx, cfg, memory, log, manager, stdout)
-		var yielded *node.YieldedError
-		var left *node.LeftBehindError
-		switch {
-		case ctx.Err() != nil:
-			return err
-		case errors.As(err, &yielded): // the data directory has the addresses of the cluster to join
-		case errors.As(err, new(*node.DirectoryBackError)), errors.Is(err, node.ErrOutdatedMetadata):
-		case errors.As(err, &left):
-			cfg.Join = append(slices.Clone(cfg.Join), left.Join)
-		default:
-			return err
-		}
-		log.logger.Warn("restarting broker", "reason", err)
-	}
+	return node.RunWithRestarts(ctx, cfg, log.logger, func(cfg node.Config) error {
+		return serveOnce(ctx, cfg, memory, log, manager, stdout)
+	})
 }
 
 func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog, manager serviceManager, stdout io.Writer) error {

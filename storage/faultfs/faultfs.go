@@ -1,5 +1,5 @@
 // Package faultfs adds faults to a storage.FS: it makes the n-th call of a kind fail, writes less than requested,
-// limits the free space, and delays the syncs of a directory. With it a test can check the program's behaviour after
+// limits the free space, and delays calls. With it a test can check the program's behaviour after
 // each possible failure.
 //
 //	fsys := faultfs.New(storage.OSFS{})
@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -150,8 +151,9 @@ func (f *FS) SetFree(bytes int64) {
 	f.free = bytes
 }
 
-// Gate holds back syncs until it is released.
+// Gate holds back calls until it is released.
 type Gate struct {
+	kinds    []Kind
 	match    func(string) bool
 	arrived  chan struct{}
 	released chan struct{}
@@ -159,8 +161,12 @@ type Gate struct {
 }
 
 // Hold delays File.Sync and SyncDir in and under a directory, until the returned Gate is released.
-func (f *FS) Hold(dir string) *Gate {
-	g := &Gate{match: Under(dir), arrived: make(chan struct{}, 1), released: make(chan struct{})}
+func (f *FS) Hold(dir string) *Gate { return f.HoldCalls(Under(dir), Sync, SyncDir) }
+
+// HoldCalls delays the calls of some kinds, until the returned Gate is released. match selects their files or directories, and is
+// called by one goroutine at a time.
+func (f *FS) HoldCalls(match func(name string) bool, kinds ...Kind) *Gate {
+	g := &Gate{kinds: kinds, match: match, arrived: make(chan struct{}, 1), released: make(chan struct{})}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.gates = append(f.gates, g)
@@ -177,10 +183,10 @@ func (f *FS) Slow(dir string, delay time.Duration) {
 	f.slow[dir] = delay
 }
 
-// Arrived returns a channel that receives a value when a sync waits at the gate. Several waiting syncs may cause only one value.
+// Arrived returns a channel that receives a value when a call waits at the gate. Several waiting calls may cause only one value.
 func (g *Gate) Arrived() <-chan struct{} { return g.arrived }
 
-// Release lets all syncs pass, now and later. A second call does nothing.
+// Release lets all calls pass, now and later. A second call does nothing.
 func (g *Gate) Release() { g.once.Do(func() { close(g.released) }) }
 
 // call counts a call, and returns the rule that makes it fail, or nil.
@@ -198,13 +204,13 @@ func (f *FS) call(k Kind, name string) *activeRule {
 		}
 	}
 	var closed []*Gate
+	for _, g := range f.gates {
+		if (slices.Contains(g.kinds, k) || slices.Contains(g.kinds, Any)) && g.match(name) {
+			closed = append(closed, g)
+		}
+	}
 	var delay time.Duration
 	if k == Sync || k == SyncDir {
-		for _, g := range f.gates {
-			if g.match(name) {
-				closed = append(closed, g)
-			}
-		}
 		for dir, slow := range f.slow {
 			if Under(dir)(name) {
 				delay = max(delay, slow)
