@@ -52,7 +52,7 @@ type LogConfig struct {
 	// returns whether any damage is left. Damaged runs on the keeper's goroutine, or on the goroutine that closes the
 	// log, and must not block.
 	Damaged func()
-	// Truncated receives the outcome of RequestTruncate. The syncer's goroutine calls Truncated, which must not block.
+	// Truncated receives the outcome of RequestTruncate. The truncator's goroutine calls Truncated, which must not block.
 	Truncated func(Truncated)
 	// Producers returns the state of the producers at the log's end, for a snapshot. It returns nil if the state is
 	// unknown. The appender's goroutine calls it when a new segment begins, after every 64 MiB, and in Close.

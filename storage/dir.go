@@ -29,7 +29,10 @@ type Dir struct {
 	keeper  *keeper
 	scrub   *scrubber
 	cleaner *cleaner
-	opener  opener
+	opener  workQueue
+
+	truncator      *truncator
+	startingInside diskLock // locked by Log.startInside, before keeper.ticking
 
 	syncTimes syncTimes
 	full      atomic.Bool   // appends are refused until space is free again
@@ -106,6 +109,7 @@ func OpenDir(fsys FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error
 		return nil, errors.Join(err, lock.Close())
 	}
 	d.syncer, d.keeper, d.scrub, d.cleaner = newSyncer(d), newKeeper(d), &scrubber{d}, newCleaner(d)
+	d.truncator = newTruncator(d)
 	d.keeper.remove(nil, d.leftovers()...)
 	d.checkSpace()
 	go d.syncer.run()
@@ -364,6 +368,7 @@ func (d *Dir) close(closeLog func(*Log) error) error {
 	d.keeper.tick() // finish the work that was requested while the logs were open
 	open := d.openLogs()
 	errs := inParallel(len(open), closeConcurrency, func(i int) error { return closeLog(open[i]) })
+	d.truncator.stop()
 	d.keeper.tick()
 	d.syncer.stop()
 	return errors.Join(d.Err(), errors.Join(errs...), d.lock.Close())

@@ -10,10 +10,11 @@
 //	    00000000000000004711.snapshot                       state of the producers at that offset
 //	    leader-epoch-checkpoint  leader-epoch-checksum  partition.metadata
 //
-// These goroutines work on logs. Each directory has its own syncer, keeper, cleaner and scrubber:
+// These goroutines work on logs. Each directory has its own syncer, truncator, keeper, cleaner and scrubber:
 //
 //	appender   the replica actor: it appends batches to the page cache, and requests syncs and truncations
-//	syncer     fsyncs and truncates logs, and reports the result to LogConfig.Synced or LogConfig.Truncated
+//	syncer     fsyncs logs, and reports the result to LogConfig.Synced
+//	truncator  truncates and resets logs, and reports the result to LogConfig.Truncated
 //	keeper     writes indexes and checkpoints, removes files, checks the free space
 //	cleaner    compacts logs, at a limited rate
 //	scrubber   slowly verifies the checksums of all batches, to find damage on the disk

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ type keeper struct {
 	reindexed []indexJob
 	removals  []removal
 
-	ticking diskLock // locked while tick works; other goroutines lock it while they write checkpoints or replace segments
+	ticking diskLock // locked while maintain works; other goroutines lock it while they write checkpoints or replace segments
 }
 
 type snapshotJob struct {
@@ -56,6 +57,8 @@ func newKeeper(d *Dir) *keeper {
 func (k *keeper) run() {
 	ticker := time.NewTicker(k.dir.cfg.CheckpointInterval)
 	defer ticker.Stop()
+	remover := workQueue{limit: 1} // removing large logs can take minutes, and the next tick must not wait for that
+	defer remover.stop()
 	for {
 		select {
 		case <-k.dir.stopping:
@@ -63,7 +66,9 @@ func (k *keeper) run() {
 		case <-k.wake:
 			k.dir.checkSpace()
 		case <-ticker.C:
-			k.tick()
+			if deleted := k.maintain(); len(deleted) > 0 {
+				remover.do(func() { k.dir.removeAll(deleted...) })
+			}
 		}
 	}
 }
@@ -113,7 +118,11 @@ func (k *keeper) waitForTick() {
 }
 
 // tick does all pending work.
-func (k *keeper) tick() {
+func (k *keeper) tick() { k.dir.removeAll(k.maintain()...) }
+
+// maintain does the pending work that needs k.ticking. It returns the directories of deleted logs that may be removed now. Their
+// names are unique, so their removal needs no lock.
+func (k *keeper) maintain() (deleted []string) {
 	k.ticking.Lock()
 	defer k.ticking.Unlock()
 	d := k.dir
@@ -121,7 +130,7 @@ func (k *keeper) tick() {
 		d.resumeAppends()
 	}
 	if d.Err() != nil {
-		return
+		return nil
 	}
 	k.mu.Lock()
 	tracked, snapshots, reindexed, removals := k.tracked, k.snapshots, k.reindexed, k.removals
@@ -153,18 +162,27 @@ func (k *keeper) tick() {
 	}
 	unsynced := d.syncBefore(removals)
 	if d.Err() != nil {
-		return // after a failed sync, older files may still be needed; the next start removes unneeded files
+		return nil // after a failed sync, older files may still be needed; the next start removes unneeded files
 	}
 	for _, r := range removals {
-		if r.log != nil && r.log.closed.Load() {
-			continue
-		}
-		if unsynced[filepath.Dir(r.name)] {
+		switch {
+		case r.log != nil && r.log.closed.Load():
+		case unsynced[filepath.Dir(r.name)]:
 			k.remove(r.log, r.name) // the next tick tries again
-			continue
+		case strings.HasSuffix(r.name, deletedDirMark):
+			deleted = append(deleted, r.name)
+		default:
+			d.removeAll(r.name)
 		}
-		if err := d.fsys.RemoveAll(r.name); err != nil {
-			d.log.Warn("file cannot be removed", "file", r.name, "err", err)
+	}
+	return deleted
+}
+
+// removeAll removes files and directories. After a failure, the next start tries again.
+func (d *Dir) removeAll(names ...string) {
+	for _, name := range names {
+		if err := d.fsys.RemoveAll(name); err != nil {
+			d.log.Warn("file cannot be removed", "file", name, "err", err)
 		}
 	}
 }
@@ -173,15 +191,19 @@ func (k *keeper) tick() {
 // The caller must not remove files from the unsynced directories yet: a new segment must be durable before older
 // segments are removed, but a file system may reorder unsynced changes.
 func (d *Dir) syncBefore(removals []removal) (unsynced map[string]bool) {
-	unsynced = make(map[string]bool)
+	var parents []string
 	for _, r := range removals {
-		parent := filepath.Dir(r.name)
-		if _, done := unsynced[parent]; done || parent == d.path {
-			continue
+		if parent := filepath.Dir(r.name); parent != d.path {
+			parents = append(parents, parent)
 		}
-		err := d.fsys.SyncDir(parent)
-		unsynced[parent] = err != nil && !isMissing(err)
-		if unsynced[parent] {
+	}
+	slices.Sort(parents)
+	parents = slices.Compact(parents)
+	errs := inParallel(len(parents), syncConcurrency, func(i int) error { return d.fsys.SyncDir(parents[i]) })
+	unsynced = make(map[string]bool)
+	for i, err := range errs {
+		if err != nil && !isMissing(err) {
+			unsynced[parents[i]] = true
 			d.handleError("sync", nil, err)
 		}
 	}

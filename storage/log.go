@@ -46,7 +46,7 @@ type Log struct {
 	held        atomic.Int64 // end of the expired tombstones and markers that compaction kept because of keepFrom, exclusive
 	holds       atomic.Int64 // number of Holds
 	size        atomic.Int64
-	queued      atomic.Bool // the log is in the syncer's queue
+	queued      atomic.Bool // the log is in the syncer's queue, or the truncator will put it there
 	failedWrite atomic.Bool // a failed write left bytes after the end of the log; the syncer will truncate them
 	closed      atomic.Bool
 	abandoned   atomic.Bool   // the log was closed without saving anything, and its files may be gone
@@ -80,7 +80,7 @@ type Log struct {
 	damageDirty      bool             // the field "damage" has changed since the file "damaged" was written
 	aside            []asideFile      // files with damaged parts of the log, kept until the log has their records again (refill.go); sorted by offset
 	snapshots        []wire.Offset    // offsets of the producer snapshots, ascending
-	truncateRequest  *truncateRequest // requested truncation that the syncer has not begun
+	truncateRequest  *truncateRequest // requested truncation that the syncer has not handed to the truncator
 	openTransactions openTransactions // valid unless transactionsFrom is unknownTransactions
 
 	// The lock "saving" serialises the writes of the files that both the keeper and Close save. It is locked before the mutexes

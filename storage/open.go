@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
-	"sync"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -182,55 +181,6 @@ func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
 	if !queued {
 		done(nil, wire.Errorf(wire.KafkaStorageError, "log directory %s is closing", d.path))
 	}
-}
-
-// opener runs queued functions on a limited number of goroutines, which end when the queue is empty.
-type opener struct {
-	limit int // maximum number of goroutines
-
-	mu      sync.Mutex
-	queue   []func()
-	running int
-	stopped bool
-	group   sync.WaitGroup
-}
-
-func (o *opener) do(fn func()) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.stopped {
-		return false
-	}
-	o.queue = append(o.queue, fn)
-	if o.running < o.limit {
-		o.running++
-		o.group.Go(o.work)
-	}
-	return true
-}
-
-func (o *opener) work() {
-	for {
-		o.mu.Lock()
-		if len(o.queue) == 0 {
-			o.running--
-			o.mu.Unlock()
-			return
-		}
-		fn := o.queue[0]
-		o.queue[0] = nil
-		o.queue = o.queue[1:]
-		o.mu.Unlock()
-		fn()
-	}
-}
-
-// stop refuses new functions and waits for those in the queue.
-func (o *opener) stop() {
-	o.mu.Lock()
-	o.stopped = true
-	o.mu.Unlock()
-	o.group.Wait()
 }
 
 // Close makes the log durable, saves indexes and a producer snapshot for the next start, and closes the log. The

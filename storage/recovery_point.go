@@ -8,8 +8,8 @@ const epochsPerStep = 4 * syncConcurrency
 // advanceRecoveryPoints advances the recovery points of the tracked logs, and tracks those again that have work left.
 //
 // An epoch file takes two fsyncs, and an election or a new topic can begin an epoch in thousands of logs at once. A long tick
-// would delay the syncs of logs without LogConfig.Fsync. It would also block the syncer, which needs keeper.ticking for a
-// truncation. So these files are written in parallel, and new epochs only until the next tick is due.
+// would delay the syncs of logs without LogConfig.Fsync. It would also block the truncator, which needs keeper.ticking.
+// So these files are written in parallel, and new epochs only until the next tick is due.
 func (k *keeper) advanceRecoveryPoints(tracked []*Log) {
 	cfg := &k.dir.cfg
 	due := cfg.Now().Add(cfg.CheckpointInterval)
@@ -24,20 +24,13 @@ func (k *keeper) advanceRecoveryPoints(tracked []*Log) {
 			k.checkpoint(l)
 		}
 	}
-	k.checkpointAll(now)
+	eachInParallel(now, k.checkpoint)
 	for more := true; more && len(mayWait) > 0; more = cfg.Now().Before(due) {
 		n := min(len(mayWait), epochsPerStep)
-		k.checkpointAll(mayWait[:n])
+		eachInParallel(mayWait[:n], k.checkpoint)
 		mayWait = mayWait[n:]
 	}
 	k.postponeEpochs(mayWait)
-}
-
-func (k *keeper) checkpointAll(logs []*Log) {
-	inParallel(len(logs), syncConcurrency, func(i int) error {
-		k.checkpoint(logs[i])
-		return nil
-	})
 }
 
 func (k *keeper) checkpoint(l *Log) {

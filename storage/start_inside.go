@@ -38,6 +38,10 @@ func (l *Log) endsInside(h *record.Header) bool {
 // is unchanged, or its directory is offline.
 func (l *Log) startInside(cfg *LogConfig, h *record.Header, batch []byte) error {
 	d, empty, s := l.dir, l.activeSegment(), newSegment(h.BaseOffset)
+	// After a reassignment, many logs get here at once. They queue at a lock of their own, so that the keeper and the truncator wait
+	// for only one of them.
+	d.startingInside.Lock()
+	defer d.startingInside.Unlock()
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
 	if err := l.checkRemovalsDone(empty); err != nil {

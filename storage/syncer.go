@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -82,9 +83,13 @@ func newSyncer(d *Dir) *syncer {
 
 // request adds a log to the next round.
 func (s *syncer) request(l *Log) {
-	if l.queued.Swap(true) {
-		return
+	if !l.queued.Swap(true) {
+		s.enqueue(l)
 	}
+}
+
+// enqueue adds a log whose field "queued" is already set.
+func (s *syncer) enqueue(l *Log) {
 	s.mu.Lock()
 	s.queue = append(s.queue, l)
 	s.mu.Unlock()
@@ -104,11 +109,11 @@ func (s *syncer) run() {
 	for {
 		<-s.wake
 		runtime.Gosched()
-		for s.round() {
-		}
 		s.mu.Lock()
 		stopped := s.stopped
 		s.mu.Unlock()
+		for s.round() {
+		}
 		if stopped {
 			return
 		}
@@ -134,7 +139,9 @@ func (s *syncer) round() bool {
 	if len(s.logs) == 0 {
 		return false
 	}
-	s.truncateLogs()
+	if s.handOverTruncations(); len(s.logs) == 0 {
+		return true
+	}
 	s.capture()
 	began := s.dir.cfg.Now()
 	err := s.dir.Err()
@@ -160,6 +167,26 @@ func (s *syncer) round() bool {
 	clear(s.files)
 	clear(s.dirs)
 	return true
+}
+
+// handOverTruncations moves the logs with a requested truncation from the present round to the truncator.
+func (s *syncer) handOverTruncations() {
+	var truncations []*truncation
+	s.logs = slices.DeleteFunc(s.logs, func(l *Log) bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		request := l.truncateRequest
+		l.truncateRequest = nil
+		if request == nil || l.closed.Load() {
+			l.queued.Store(false) // under the mutex, so that a later request for a truncation queues the log again
+			return false
+		}
+		truncations = append(truncations, &truncation{log: l, truncateRequest: *request})
+		return true
+	})
+	if len(truncations) > 0 {
+		s.dir.truncator.add(truncations)
+	}
 }
 
 // capture collects, for each log, its end and its files with unsynced writes.
@@ -225,6 +252,14 @@ func inParallel(n, limit int, do func(i int) error) []error {
 	}
 	group.Wait()
 	return errs
+}
+
+// eachInParallel calls do for each item, on up to syncConcurrency goroutines.
+func eachInParallel[T any](items []T, do func(T)) {
+	inParallel(len(items), syncConcurrency, func(i int) error {
+		do(items[i])
+		return nil
+	})
 }
 
 func (f *syncFile) sync() error {

@@ -9,7 +9,7 @@ import (
 // A follower truncates its log where it differs from the leader's log:
 //
 //	appender   RequestTruncate .... appends are refused ........ appends are accepted; Truncated is called
-//	syncer          '-> plan: find the last batch that stays
+//	truncator       '-> plan: find the last batch that stays
 //	                    lower: durably lower the checkpointed offsets that are above the new end
 //	                    publish: readers see the new end
 //	                    remove the later segments, newest first; truncate the last one that stays; sync
@@ -28,7 +28,7 @@ type truncateRequest struct {
 	producers string // see RequestReset
 }
 
-// RequestTruncate makes the syncer remove all batches that have a record at or above an offset. If reset is true, the log
+// RequestTruncate makes the truncator remove all batches that have a record at or above an offset. If reset is true, the log
 // loses all its records, and starts at the offset. Until the truncation has ended, appends and changes of the log start
 // are refused, and RequestSync does nothing. LogConfig.Truncated then receives the outcome. Producer snapshots above the
 // new end are removed too. So a later call of RecoverProducers restores the state of the producers at the new end.
@@ -51,7 +51,7 @@ func (l *Log) wasTruncated(generation uint64) bool {
 	return l.truncating.Load() || l.Generation() != generation
 }
 
-// truncation is the state of one truncation, on the syncer's goroutine.
+// truncation is the state of one truncation.
 type truncation struct {
 	truncateRequest
 	log *Log
@@ -70,45 +70,23 @@ type truncation struct {
 	entry   indexEntry // last entry that stays in the .index file
 }
 
-// truncateLogs carries out the truncations that were requested for the logs in the present round of the syncer. It writes
-// the checkpoints only once, with the lowered offsets of all these logs.
-func (s *syncer) truncateLogs() {
-	var truncations []*truncation
-	for _, l := range s.logs {
-		l.queued.Store(false) // before the request is read, so that a later request queues the log again
-		l.mu.Lock()
-		if l.truncateRequest != nil && !l.closed.Load() {
-			truncations = append(truncations, &truncation{log: l, truncateRequest: *l.truncateRequest})
-		}
-		l.truncateRequest = nil
-		l.mu.Unlock()
-	}
-	if len(truncations) == 0 {
-		return
-	}
-	s.dir.truncate(truncations)
-	for _, t := range truncations {
-		t.report()
-	}
-}
-
 // truncate carries out truncations. Meanwhile it blocks the keeper, the goroutine that writes indexes and checkpoints.
 // Otherwise the keeper could raise the recovery points that truncate has just lowered, and write indexes of segments that
 // truncate is about to remove.
 func (d *Dir) truncate(truncations []*truncation) {
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
-	for _, t := range truncations {
+	eachInParallel(truncations, func(t *truncation) {
 		t.start = t.log.StartOffset()
 		if t.log.closed.Load() {
-			// The log was closed while the syncer waited for the keeper. A new log may have the same name by now.
+			// The log was closed while the truncation waited. A new log may have the same name by now.
 			t.err = t.log.errClosed()
 		} else if t.err = t.plan(); d.Err() != nil {
 			t.err = d.errOffline()
 		}
-	}
+	})
 	err := d.lowerCheckpoints(truncations)
-	for _, t := range truncations {
+	eachInParallel(truncations, func(t *truncation) {
 		switch {
 		case t.err != nil && t.log.abandoned.Load():
 			t.err = t.log.errClosed() // the files of a deleted log are missing, but the disk has not failed
@@ -120,7 +98,7 @@ func (d *Dir) truncate(truncations []*truncation) {
 		default:
 			t.err = t.apply()
 		}
-	}
+	})
 }
 
 // plan finds the last batch that stays. If none stays, plan also creates a file for an empty segment. If plan fails, the

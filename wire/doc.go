@@ -91,9 +91,9 @@
 //	enlist                      make sure that the transaction of a producer includes a partition
 //	topic actor                 the actor of a broker that starts, supervises and stops the broker's replicas of one topic
 //	log directory               a directory with the logs of replicas, usually one on each disk (log.dirs)
-//	syncer, keeper, cleaner,    the goroutines of a log directory. The syncer fsyncs and truncates logs. The keeper writes
-//	scrubber                    indexes and checkpoints, and removes files. The cleaner compacts logs. The scrubber verifies
-//	                            all checksums, to find damage on the disk
+//	syncer, truncator, keeper,  the goroutines of a log directory. The syncer fsyncs logs, and the truncator truncates them.
+//	cleaner, scrubber           The keeper writes indexes and checkpoints, and removes files. The cleaner compacts logs. The
+//	                            scrubber verifies all checksums, to find damage on the disk
 //	truncate                    remove the end of a log
 //	reset                       remove all records of a log, which then starts at another offset
 //	fence                       refuse messages of an older epoch or incarnation; a fenced broker leads no partition
