@@ -158,6 +158,7 @@ var mayImport = map[string][]string{
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
 	"bench/testbed/inprocess":    {"cmd/embedded"},
+	"bench/testbed/virtual":      {"wire/client", "storage", "storage/crashfs", "storage/faultfs", "storage/objects", "storage/objects/objectstest", "cmd/node"},
 
 	"bench/examples":              {},
 	"bench/examples/atleastonce":  {"wire/client"},
@@ -214,7 +215,7 @@ func TestReleasedProgramExcludesPackagesForTests(t *testing.T) {
 		}
 	}
 	include("cmd/troupe")
-	for _, name := range []string{"cmd/embedded", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess"} {
+	for _, name := range []string{"cmd/embedded", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual"} {
 		if _, exists := imports[name]; !exists || included[name] {
 			t.Errorf("package %s: exists = %v, part of cmd/troupe = %v; want true, false", name, exists, included[name])
 		}

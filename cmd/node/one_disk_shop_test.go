@@ -10,18 +10,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// shop is a virtualCluster with the clients and the data of TestOneDamagedDiskNeverOverrulesIntactReplicas. Every topic has
+// shop is a virtual cluster with the clients and the data of TestOneDamagedDiskNeverOverrulesIntactReplicas. Every topic has
 // one partition:
 //
 //	orders   several segments, each with committed and aborted transactions; several leader epochs; a moved log start
 //	prices   compacted
 //	late     created after the last copy of the disk was taken
 type shop struct {
-	*virtualCluster
+	*virtual.Cluster
 	shopLedger
 
 	client       *client.Client
@@ -60,12 +61,9 @@ type shopFixture struct {
 func newShopFixture(t *testing.T) *shopFixture {
 	t.Helper()
 	f := &shopFixture{}
-	inVirtualCluster(t, shopSettings, func(c *virtualCluster) {
-		s := &shop{virtualCluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}}
-		for _, b := range c.brokers {
-			b.start(nil)
-			c.await("a new broker serves clients", b.ready)
-		}
+	inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
+		s := &shop{Cluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}}
+		c.Found()
 		s.reconnect()
 		s.createTopic("orders", map[string]string{"internal.segment.bytes": "2700", "index.interval.bytes": "200"}, 1, 2, 3)
 		s.createTopic("prices", map[string]string{"internal.segment.bytes": "400", "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"}, 1, 2, 3)
@@ -77,9 +75,9 @@ func newShopFixture(t *testing.T) *shopFixture {
 		s.deleteOrders(1)
 		s.expectCommitted("in the fixture")
 		time.Sleep(2 * time.Second)
-		c.stopAtOnce()
-		for _, b := range c.brokers {
-			f.disks = append(f.disks, b.copyDisk())
+		c.StopAtOnce()
+		for _, b := range c.Brokers {
+			f.disks = append(f.disks, diskCopy(b.Copy(virtual.Data)))
 		}
 		f.ledger, f.stopped = s.shopLedger, time.Now()
 	})
@@ -92,12 +90,12 @@ func newShopFixture(t *testing.T) *shopFixture {
 // run calls do with a stopped shop that has the state of the fixture.
 func (f *shopFixture) run(t *testing.T, do func(*shop)) {
 	t.Helper()
-	inVirtualCluster(t, shopSettings, func(c *virtualCluster) {
+	inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
 		time.Sleep(time.Until(f.stopped))
-		for i, b := range c.brokers {
-			b.restoreDisk(f.disks[i])
+		for i, b := range c.Brokers {
+			b.Restore(virtual.Data, virtual.Files(f.disks[i]))
 		}
-		do(&shop{virtualCluster: c, shopLedger: f.ledger.clone()})
+		do(&shop{Cluster: c, shopLedger: f.ledger.clone()})
 	})
 }
 
@@ -105,12 +103,12 @@ func (f *shopFixture) run(t *testing.T, do func(*shop)) {
 // broker 1, which leads all partitions at the end. This work is not part of the fixture, because running brokers remember
 // more about broker 1 than their disks do.
 func (s *shop) workUntil(o outage) diskHistory {
-	victim := s.brokers[0]
-	h := diskHistory{stopped: victim.copyDisk()}
-	for _, b := range s.brokers {
-		b.start(nil)
+	victim := s.Brokers[0]
+	h := diskHistory{stopped: diskCopy(victim.Copy(virtual.Data))}
+	for _, b := range s.Brokers {
+		b.Start(nil)
 	}
-	s.await("the undamaged brokers serve clients", s.allReady)
+	s.Await("the undamaged brokers serve clients", s.allReady)
 	s.reconnect()
 	s.lead(1)
 	for _, change := range []func(){
@@ -121,31 +119,31 @@ func (s *shop) workUntil(o outage) diskHistory {
 		func() { s.createTopic("late", nil, 1, 2, 3); s.produce("late", nil) },
 	} {
 		time.Sleep(1100 * time.Millisecond) // checkpoints are written every second
-		h.running = append(h.running, victim.copyDisk())
+		h.running = append(h.running, diskCopy(victim.Copy(virtual.Data)))
 		change()
 		s.write()
 	}
 	time.Sleep(1100 * time.Millisecond)
-	o.stop(s.virtualCluster)
-	h.last = victim.copyDisk()
+	o.stop(s.Cluster)
+	h.last = diskCopy(victim.Copy(virtual.Data))
 	return h
 }
 
 func (s *shop) allReady(ctx context.Context) (err error) {
-	for _, b := range s.brokers {
-		err = errors.Join(err, b.ready(ctx))
+	for _, b := range s.Brokers {
+		err = errors.Join(err, b.Ready(ctx))
 	}
 	return err
 }
 
 // reconnect replaces the clients by new ones, which begin at broker 3.
 func (s *shop) reconnect() {
-	s.client = s.connect(s.brokers[2])
+	s.client = s.Connect(s.Brokers[2])
 	var err error
 	if s.producer, err = s.client.NewProducer(shopProducer...); err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
-	s.clients = append(s.clients, s.producer)
+	s.CloseAtEnd(s.producer)
 	s.transactions = s.newTransactionalProducer("checkout")
 }
 
@@ -154,23 +152,23 @@ var shopProducer = []client.ProducerOption{client.WithLinger(0)}
 func (s *shop) newTransactionalProducer(id string) *client.TransactionalProducer {
 	p, err := s.client.NewTransactionalProducer(id, append(slices.Clone(shopProducer), client.WithTransactionTimeout(10*time.Minute))...)
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
-	s.clients = append(s.clients, p)
+	s.CloseAtEnd(p)
 	return p
 }
 
 func (s *shop) createTopic(name string, configs map[string]string, replicas ...wire.BrokerID) {
-	s.t.Helper()
+	s.T.Helper()
 	topic := wire.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{replicas}}
 	for key, value := range configs {
 		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: key, Value: &value})
 	}
-	s.await("create the topic "+name, func(ctx context.Context) error {
-		if err := s.brokers[2].ready(ctx); err != nil {
+	s.Await("create the topic "+name, func(ctx context.Context) error {
+		if err := s.Brokers[2].Ready(ctx); err != nil {
 			return err
 		}
-		err := s.brokers[2].running.Load().Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err
+		err := s.Brokers[2].Node().Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err
 		if errors.Is(err, wire.TopicAlreadyExists) { // an earlier attempt has created it
 			return nil
 		}
@@ -180,8 +178,8 @@ func (s *shop) createTopic(name string, configs map[string]string, replicas ...w
 
 // lead makes a broker the leader of all partitions, as soon as it may lead them. It waits until the cluster is healthy.
 func (s *shop) lead(leader int32) {
-	s.t.Helper()
-	s.await(fmt.Sprintf("broker %d leads all partitions of a healthy cluster", leader), func(ctx context.Context) error {
+	s.T.Helper()
+	s.Await(fmt.Sprintf("broker %d leads all partitions of a healthy cluster", leader), func(ctx context.Context) error {
 		if err := s.allReady(ctx); err != nil {
 			return err
 		}
@@ -220,10 +218,10 @@ func (s *shop) newRecord(topic, fate string) client.Record {
 
 // produce writes a record, and checks that it gets a new offset.
 func (s *shop) produce(topic string, key []byte) client.Offset {
-	s.t.Helper()
+	s.T.Helper()
 	r := s.newRecord(topic, "plain")
 	r.Key = key
-	s.must("produce to "+topic, func(ctx context.Context) error {
+	s.Must("produce to "+topic, func(ctx context.Context) error {
 		acknowledged, err := s.producer.ProduceSync(ctx, r)
 		if err == nil {
 			r.Offset = acknowledged[0].Offset
@@ -232,7 +230,7 @@ func (s *shop) produce(topic string, key []byte) client.Offset {
 	})
 	for _, earlier := range s.committed[topic] {
 		if earlier.Offset >= r.Offset {
-			s.t.Fatalf("a new record of %s got the offset %d, but the offset %d was acknowledged before", topic, r.Offset, earlier.Offset)
+			s.T.Fatalf("a new record of %s got the offset %d, but the offset %d was acknowledged before", topic, r.Offset, earlier.Offset)
 		}
 	}
 	s.committed[topic] = append(s.committed[topic], r)
@@ -241,20 +239,20 @@ func (s *shop) produce(topic string, key []byte) client.Offset {
 
 // write adds plain records, an aborted and a committed transaction, and a group offset.
 func (s *shop) write() {
-	s.t.Helper()
+	s.T.Helper()
 	s.produce("orders", nil)
 	s.begin(s.transactions).Abort()
 	time.Sleep(50 * time.Millisecond) // for the marker, so that the segments are the same in each run
 	s.produce("orders", nil)
 	r := s.newRecord("orders", "committed")
-	s.must("commit a transaction", func(ctx context.Context) error {
+	s.Must("commit a transaction", func(ctx context.Context) error {
 		return s.transactions.Transact(ctx, func(t *client.Transaction) error { return t.Produce(ctx, r) })
 	})
 	s.committed["orders"] = append(s.committed["orders"], r)
 	s.begin(s.transactions).Abort()
 	time.Sleep(50 * time.Millisecond)
 	s.groupOffset = s.produce("orders", nil)
-	s.must("commit a group offset", func(ctx context.Context) error {
+	s.Must("commit a group offset", func(ctx context.Context) error {
 		return s.client.CommitOffsets(ctx, "billing", client.GroupOffset{Topic: "orders", Offset: s.groupOffset})
 	})
 	s.produce("prices", []byte("changes"))
@@ -263,15 +261,15 @@ func (s *shop) write() {
 
 // begin returns a transaction with one record, which is in the log.
 func (s *shop) begin(p *client.TransactionalProducer) (t *client.Transaction) {
-	s.t.Helper()
+	s.T.Helper()
 	r := s.newRecord("orders", "aborted")
-	s.must("begin a transaction", func(ctx context.Context) (err error) {
+	s.Must("begin a transaction", func(ctx context.Context) (err error) {
 		if t, err = p.Begin(ctx); err != nil {
 			return err
 		}
 		return t.Produce(ctx, r)
 	})
-	s.await("the record of a transaction is in the log", func(ctx context.Context) error {
+	s.Await("the record of a transaction is in the log", func(ctx context.Context) error {
 		uncommitted := client.FetchOptions{ReadUncommitted: true}
 		fetched, err := s.client.Fetch(ctx, "orders", 0, s.logStart, uncommitted)
 		if err == nil {
@@ -289,8 +287,8 @@ func (s *shop) begin(p *client.TransactionalProducer) (t *client.Transaction) {
 func (s *shop) openTransaction() { s.begin(s.newTransactionalProducer("abandoned")) }
 
 func (s *shop) abortOpenTransaction() {
-	s.t.Helper()
-	s.must("abort the open transaction", func(ctx context.Context) error {
+	s.T.Helper()
+	s.Must("abort the open transaction", func(ctx context.Context) error {
 		aborted, err := s.client.AbortTransaction(ctx, "abandoned")
 		if err == nil && !aborted {
 			err = errors.New("its coordinator does not know that it is open")
@@ -306,7 +304,7 @@ func (s *shop) deleteOrders(records int) {
 		kept = kept[1:]
 	}
 	s.committed["orders"], s.logStart = kept, kept[0].Offset
-	s.must("delete records", func(ctx context.Context) error {
+	s.Must("delete records", func(ctx context.Context) error {
 		_, err := s.client.DeleteRecords(ctx, "orders", 0, s.logStart)
 		return err
 	})
@@ -314,8 +312,8 @@ func (s *shop) deleteOrders(records int) {
 
 // expectCommitted checks that clients get exactly what the cluster has acknowledged.
 func (s *shop) expectCommitted(when string) {
-	s.t.Helper()
-	s.must(when+": log start of orders", func(ctx context.Context) error {
+	s.T.Helper()
+	s.Must(when+": log start of orders", func(ctx context.Context) error {
 		start, _, err := s.client.ListOffset(ctx, "orders", 0, client.Earliest)
 		if err == nil && start != s.logStart {
 			err = fmt.Errorf("got %d, want %d", start, s.logStart)
@@ -323,10 +321,10 @@ func (s *shop) expectCommitted(when string) {
 		return err
 	})
 	for _, topic := range slices.Sorted(maps.Keys(s.committed)) {
-		s.must(when+": read "+topic, func(ctx context.Context) error { return s.read(ctx, topic) })
+		s.Must(when+": read "+topic, func(ctx context.Context) error { return s.read(ctx, topic) })
 	}
-	s.must(when+": search in orders", s.search)
-	s.must(when+": group offset", func(ctx context.Context) error {
+	s.Must(when+": search in orders", s.search)
+	s.Must(when+": group offset", func(ctx context.Context) error {
 		offsets, err := s.client.FetchOffsets(ctx, "billing")
 		if err == nil && (len(offsets) != 1 || offsets[0].Offset != s.groupOffset) {
 			err = fmt.Errorf("got %v, want %d", offsets, s.groupOffset)

@@ -3,6 +3,7 @@ package node_test
 import (
 	"bytes"
 	"flag"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -84,6 +87,9 @@ func (k fileKind) find(t *testing.T, files diskCopy) string {
 	return k.pick(names)
 }
 
+// diskCopy is a copy of a data directory that the test can damage.
+type diskCopy virtual.Files
+
 // diskHistory has the states of one broker's data directory.
 type diskHistory struct {
 	stopped diskCopy   // before the broker's last process started
@@ -131,7 +137,7 @@ func flipBit(b []byte, at int) []byte {
 func (d diskCopy) below(name string) diskCopy {
 	found := maps.Clone(d)
 	maps.DeleteFunc(found, func(other string, _ []byte) bool {
-		return other != name && (!isDirectory(name) || !strings.HasPrefix(other, name))
+		return other != name && (!virtual.IsDirectory(name) || !strings.HasPrefix(other, name))
 	})
 	return found
 }
@@ -167,15 +173,15 @@ func (h diskHistory) damaged(t *testing.T, kind fileKind, damage fileDamage) (di
 type outage struct {
 	name string
 	all  bool
-	stop func(*virtualCluster)
+	stop func(*virtual.Cluster)
 }
 
 var outages = []outage{
-	{"others-run", false, func(c *virtualCluster) { c.brokers[0].stop() }},
-	{"all-restart", true, (*virtualCluster).stopAtOnce}, // broker 1 stays the leader, and all replicas stay in sync
-	{"stopped-last", true, func(c *virtualCluster) { // broker 1 stays the leader, and the others leave the ISR
-		for _, b := range slices.Backward(c.brokers) {
-			b.stop()
+	{"others-run", false, func(c *virtual.Cluster) { c.Brokers[0].Stop() }},
+	{"all-restart", true, (*virtual.Cluster).StopAtOnce}, // broker 1 stays the leader, and all replicas stay in sync
+	{"stopped-last", true, func(c *virtual.Cluster) { // broker 1 stays the leader, and the others leave the ISR
+		for _, b := range slices.Backward(c.Brokers) {
+			b.Stop()
 		}
 	}},
 }
@@ -251,22 +257,22 @@ func expectKnownKinds(t *testing.T, files diskCopy) {
 
 // survive runs one row of the table.
 func (s *shop) survive(kind fileKind, damage fileDamage, o outage) {
-	victim, others := s.brokers[0], s.brokers[1:]
-	files, changed := s.workUntil(o).damaged(s.t, kind, damage)
+	victim, others := s.Brokers[0], s.Brokers[1:]
+	files, changed := s.workUntil(o).damaged(s.T, kind, damage)
 	if !changed {
-		s.t.Skip("the damage changes nothing in this run")
+		s.T.Skip("the damage changes nothing in this run")
 	}
-	victim.restoreDisk(files)
-	s.log.reset()
-	victim.start(s.operator())
+	victim.Restore(virtual.Data, virtual.Files(files))
+	s.Log.Reset()
+	victim.Start(s.operator())
 	if o.all {
 		for _, b := range others {
 			time.Sleep(5 * time.Second) // long enough to elect a leader, if the running brokers believe that they may
-			b.openDelay = time.Second   // so that broker 1 is the first one that may lead
-			b.start(b.forgetJoin)
+			b.WrapFS = func(below storage.FS) storage.FS { return slowStart{below, b} }
+			b.Start(func(err error) bool { return forgetJoin(b, err) })
 		}
 	}
-	s.await("the brokers serve clients", s.allReady)
+	s.Await("the brokers serve clients", s.allReady)
 	s.reconnect()
 	s.abortOpenTransaction()
 	s.expectCommitted("after the start")
@@ -276,36 +282,50 @@ func (s *shop) survive(kind fileKind, damage fileDamage, o outage) {
 	s.expectCommitted("when the damaged broker leads")
 
 	// Without broker 2, the cluster needs the vote and the replicas of broker 1.
-	others[0].stop()
+	others[0].Stop()
 	s.reconnect()
 	s.createTopic("last", nil, 1, 3)
 	s.write()
 	s.expectCommitted("after broker 2 has stopped")
-	for _, b := range s.brokers {
-		if failures := b.copyDisk().below("failures/"); len(failures) > 0 {
-			s.t.Errorf("actors of broker %d have panicked: %q", b.id, slices.Sorted(maps.Keys(failures)))
+	for _, b := range s.Brokers {
+		if failures := diskCopy(b.Copy(virtual.Data)).below("failures/"); len(failures) > 0 {
+			s.T.Errorf("actors of broker %d have panicked: %q", b.ID, slices.Sorted(maps.Keys(failures)))
 		}
 	}
 }
 
+// slowStart is a disk on which a starting broker needs a second for each partition. So broker 1 is the first one that may lead.
+type slowStart struct {
+	storage.FS
+
+	broker *virtual.Broker
+}
+
+func (s slowStart) ReadDir(name string) ([]fs.DirEntry, error) {
+	if s.broker.Node() == nil && strings.HasSuffix(name, "-0") {
+		time.Sleep(time.Second)
+	}
+	return s.FS.ReadDir(name)
+}
+
 // operator returns a function that does what the error of broker 1 tells an operator to do. It follows only one error.
 func (s *shop) operator() func(error) bool {
-	b, done := s.brokers[0], false
+	b, done := s.Brokers[0], false
 	return func(err error) bool {
 		if done || err == nil || !strings.Contains(err.Error(), "empty director") || !strings.Contains(err.Error(), "--join") {
 			return false
 		}
 		done = true
-		b.wipe()
-		b.cfg.Join = []string{s.brokers[1].cfg.Cluster}
+		b.Restore(virtual.Data, nil)
+		b.Config.Join = []string{s.Brokers[1].Config.Cluster}
 		return true
 	}
 }
 
 // forgetJoin is what the operator does if the founder has lost everything, and has founded another cluster while this broker was
 // stopped. This broker then refuses its --join address.
-func (b *virtualBroker) forgetJoin(err error) bool {
-	refused := b.cfg.Join != nil && err != nil && strings.Contains(err.Error(), "correct --join")
-	b.cfg.Join = nil
+func forgetJoin(b *virtual.Broker, err error) bool {
+	refused := b.Config.Join != nil && err != nil && strings.Contains(err.Error(), "correct --join")
+	b.Config.Join = nil
 	return refused
 }

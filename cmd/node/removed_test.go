@@ -5,34 +5,32 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 )
 
 func TestRemovedBrokerEndsWithoutLoggingFailure(t *testing.T) {
-	inVirtualCluster(t, map[string]string{}, func(c *virtualCluster) {
-		for _, b := range c.brokers {
-			b.start(nil)
-			c.await("the broker is ready", b.ready)
-		}
-		admin, removed := c.connect(c.brokers[0]), c.brokers[2]
-		c.await("broker 3 is removed", func(ctx context.Context) error {
+	inVirtualCluster(t, map[string]string{}, func(c *virtual.Cluster) {
+		c.Found()
+		admin, removed := c.Connect(c.Brokers[0]), c.Brokers[2]
+		c.Await("broker 3 is removed", func(ctx context.Context) error {
 			progress, err := admin.RemoveBroker(ctx, 3)
 			if err == nil && !progress.Done {
 				return errors.New("the removal continues")
 			}
 			return err
 		})
-		c.await("broker 3 ends", func(context.Context) error {
-			select {
-			case <-removed.exited:
-				return nil
-			default:
+		c.Await("broker 3 ends", func(context.Context) error {
+			exited, err := removed.Exited()
+			if !exited {
 				return errors.New("it runs")
 			}
+			if err == nil || !strings.Contains(err.Error(), "broker 3 was removed from the cluster") {
+				t.Errorf("error of the removed broker = %v, want that it was removed", err)
+			}
+			return nil
 		})
-		if removed.err == nil || !strings.Contains(removed.err.Error(), "broker 3 was removed from the cluster") {
-			t.Errorf("error of the removed broker = %v, want that it was removed", removed.err)
-		}
-		if log := c.log.summary(); strings.Contains(log, "broker failed") || strings.Contains(log, "stopping before") {
+		if log := c.Log.Summary(); strings.Contains(log, "broker failed") || strings.Contains(log, "stopping before") {
 			t.Errorf("warnings and errors:\n%s\nwant no failure of a broker", log)
 		}
 	})
