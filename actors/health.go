@@ -95,7 +95,12 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 		}
 	}
 	for damaged := range image.DamagedReplicas() {
-		h.addDamage(damaged)
+		topic, _ := image.Topic(damaged.Topic)
+		if image.AwaitsDisk(wire.TopicPartition{Topic: topic.ID, Partition: damaged.Partition}, damaged.Broker) {
+			h.addWrongDisk(damaged)
+		} else {
+			h.addDamage(damaged)
+		}
 	}
 	h.checkRacks(racks, &described.Quorum)
 	h.MayLose = max(h.MayLose, 0)
@@ -176,6 +181,12 @@ func (h *health) addTroubles(b *wire.ClusterBroker) {
 		h.add(becauseOfBrokers, "broker %d: %s", b.ID, trouble)
 		h.advise(becauseOfBrokers, "%s", wire.DiskAdvice(b.ID, trouble))
 	}
+}
+
+func (h *health) addWrongDisk(d metadata.DamagedReplica) {
+	h.Healthy = false
+	h.add(becauseDamaged, "%s/%d waits for the right disk of broker %d, which has started with a former disk or an older copy",
+		d.Topic, d.Partition, d.Broker)
 }
 
 func (h *health) addDamage(d metadata.DamagedReplica) {

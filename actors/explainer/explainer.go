@@ -222,6 +222,9 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 		case metadata.ReplicaRefilling:
 			rules.Refilling = append(rules.Refilling, id)
 		}
+		if image.AwaitsDisk(wire.TopicPartition{Topic: topic.ID, Partition: number}, id) {
+			rules.WrongDisk = append(rules.WrongDisk, id)
+		}
 	}
 	d := rules.Diagnose()
 	if !state.Unavailable() && !rules.Doubted {

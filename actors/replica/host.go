@@ -48,7 +48,7 @@ type Host struct {
 	removed    map[string]*localTopic               // topics whose actor is still stopping, by actor id
 	successors map[wire.TopicID]*successor          // new topics that wait until an earlier topic with the same name is removed
 	found      map[wire.TopicPartition]*storage.Dir // directories of the logs that adoptLogs has found; dirOf removes the entries that it returns
-	strays     []foundLog                           // logs of partitions that were moved away, until all their replicas are in sync
+	strays     []foundLog                           // logs that are neither used nor given up yet: see settleStrays
 	logsIn     map[*storage.Dir]int                 // number of logs in each directory
 	expected   map[wire.TopicPartition][]*barrier   // partitions that are not ready yet, with the replies that wait for them
 	settled    []wire.TopicPartition                // partitions that are removed or unusable; replies wait for them until readers see the new image

@@ -13,7 +13,7 @@ import (
 // the leader. Three parts can notice a short replica:
 //
 //	package storage   files of the log are missing                     tailLost --> LoseTails
-//	the controller    the log directory is an older copy               RegisterBroker
+//	the controller    the disk is a former one, or older               RegisterBroker
 //	a follower        its leader wants to truncate committed records   truncationRefused --> RefuseTruncation
 
 // tailLost informs the broker actor that a log has lost records that were flushed.
@@ -58,6 +58,11 @@ func (h *Host) warnOfShortReplicas(image *metadata.Local) {
 
 func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartition) {
 	logger := h.Sys.Logger.With("topic", topic, "partition", tp.Partition)
+	if image.AwaitsDisk(tp, h.Sys.Self) {
+		logger.Error("partition has no leader: this broker has started with a former disk or an older copy, and no other replica is complete; " +
+			"start it with the right disk, or see \"troupe explain partition\"")
+		return
+	}
 	if state, _ := image.Partition(tp.Topic, tp.Partition); len(state.Replicas) == 1 {
 		logger.Error("only replica may lack records that it had confirmed: its files are missing, damaged or older; " +
 			"it serves what it has, and may use offsets again")

@@ -55,6 +55,10 @@ func (h *Host) adoptCopy(image *metadata.Local, ref storage.LogRef, dirs []*stor
 			h.setAside(d, ref, "another directory has the current copy")
 		}
 	}
+	if image.OnFormerDisk(tp, h.Sys.Self) {
+		h.strays = append(h.strays, peekLog(dirs[chosen], ref))
+		return
+	}
 	h.found[tp] = dirs[chosen]
 	h.logsIn[dirs[chosen]]++
 }
@@ -78,9 +82,13 @@ func (h *Host) doubtMovedLog(image *metadata.Local, log foundLog, home *storage.
 
 // settleStrays decides on the logs that are not assigned to this broker. The log of a moved partition stays in h.strays until
 // all replicas are in sync. If the partition returns to this broker meanwhile, the new replica continues with this log.
+// A log on a former disk stays there, too, while its partition waits for the right disk.
 func (h *Host) settleStrays(image *metadata.Local) {
 	h.strays = slices.DeleteFunc(h.strays, func(log foundLog) bool {
 		tp := log.tp()
+		if image.OnFormerDisk(tp, h.Sys.Self) {
+			return false
+		}
 		if h.hosts(image, tp) && h.found[tp] == nil {
 			h.found[tp] = log.dir
 			h.logsIn[log.dir]++

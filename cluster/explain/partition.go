@@ -25,6 +25,7 @@ type Partition struct {
 	Reports   []wire.BrokerReport
 	States    []wire.ReplicaState // of the replicas whose brokers have answered
 	Damaged   []wire.BrokerID     // replicas with damaged records
+	WrongDisk []wire.BrokerID     // brokers for whose right disks the partition waits
 	Refilling []wire.BrokerID     // replicas that lack records which they had confirmed, and copy the records from the leader again
 	Restoring bool                // the replicas are filling their logs from a backup
 	Tiered    bool
@@ -207,6 +208,9 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 	disk, badDisk := p.disk(b)
 	link, badLink := p.link(id)
 	switch {
+	case slices.Contains(p.WrongDisk, id):
+		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d has started with a former disk, or with an older copy of its disk.", id))
+		f.Advice = fmt.Sprintf("Start broker %d with the disk on which this replica was last in sync.", id)
 	case !b.Standing.Serves():
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d (%s) is not running, cannot be reached, or is still starting.", id, b.ClusterAddress))
 		f.Advice = fmt.Sprintf("Start broker %d again, or restore its network. The broker's log says why it stopped.", id)

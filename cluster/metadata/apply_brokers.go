@@ -14,7 +14,7 @@ func (r *BrokerRegistered) apply(d *draft) error {
 	if len(r.Directories) > maxDirectories {
 		return mismatch("broker %d cannot have %d directories", r.Broker, len(r.Directories))
 	}
-	b := broker{Registration: Registration{
+	b := broker{disks: r.Disks, Registration: Registration{
 		ID: r.Broker, Epoch: uint64(d.recoveryEpoch)<<epochIndexBits | d.index, Incarnation: r.Incarnation,
 		Host: r.Host, Port: r.Port, ClusterAddress: r.ClusterAddress, Rack: r.Rack, BootID: r.BootID,
 		RaftID: r.RaftID, Fenced: r.Fenced, MetadataVersion: r.MetadataVersion, Endpoints: r.Endpoints,

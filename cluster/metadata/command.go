@@ -51,7 +51,7 @@ type Decision struct {
 const MetadataVersion = "metadata.version"
 
 // LatestMetadataVersion is the level of metadata.version in a new cluster.
-const LatestMetadataVersion = 7
+const LatestMetadataVersion = 8
 
 // versionReports is the first metadata version in which brokers report the log end offsets of their replicas for an unclean election.
 // In earlier versions, an unclean election takes the first usable replica.
@@ -93,3 +93,7 @@ func parseBrokerID(name string) (wire.BrokerID, bool) {
 	id, err := strconv.ParseInt(name, 10, 32)
 	return wire.BrokerID(id), err == nil && id >= 0 && strconv.FormatInt(id, 10) == name
 }
+
+// versionDiskHistory is the first metadata version in which a registration has a DiskHistory. An older controller would drop
+// the history, and elect a replica on an older copy of its disk.
+const versionDiskHistory = 8

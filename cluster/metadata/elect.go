@@ -11,6 +11,7 @@ type rules struct {
 	waitsFor     waitsFor
 	reports      func(p *partition, replica int) (ReplicaReport, bool)
 	damaged      func(p *partition) ReplicaSet // replicas that cannot read all committed records
+	onOlderCopy  func(p *partition) ReplicaSet // replicas for whose right disks the election waits
 	started      func(wire.BrokerID) bool      // Env.JustStarted
 	comparesAll  bool                          // whether replicas in the ELR, and short replicas, compare their logs
 	restoring    bool                          // whether a running restore has created the topic
@@ -30,7 +31,7 @@ func (img *Image) rulesOf(t *topic, env Env, of availabilityFunc) rules {
 	return rules{
 		availability: env.withSilence(of), minISR: img.minISR(t), unclean: img.uncleanElection(t),
 		needsReports: img.metadataVersion() >= versionReports, reports: img.reportOf, damaged: img.damagedOf,
-		started: env.JustStarted, comparesAll: img.metadataVersion() >= versionShortReplicas,
+		onOlderCopy: img.onOlderCopy, started: env.JustStarted, comparesAll: img.metadataVersion() >= versionShortReplicas,
 		restoring: img.restore.has(t), recovered: img.restore.recoveryEpoch != img.recoveryEpoch,
 	}
 }

@@ -12,6 +12,9 @@ package metadata
 // chooseFrom returns the next leader among the candidates, which are the ISR, the ELR or the last known ELR. It returns
 // noLeader if no candidate can lead now. The result waits is true if the election waits for reports.
 func (r *rules) chooseFrom(p *partition, candidates ReplicaSet) (leader int8, waits bool) {
+	if r.onOlderCopy(p) != 0 {
+		return noLeader, !r.unclean // the reports let an unclean election choose the most complete log
+	}
 	if intact := candidates &^ r.damaged(p); r.firstUsable(p, intact) != noLeader {
 		candidates = intact
 	}

@@ -31,6 +31,9 @@ func (c LoseTails) Decide(img *Image, env Env) Decision {
 			continue // the broker has no such replica, or it is listed twice
 		}
 		seen[tp] = true
+		if img.AwaitsDisk(tp, c.Broker) {
+			continue // the log on the right disk has lost nothing
+		}
 		r := img.rulesOf(t, env, img.availability)
 		before := p.state
 		if r.markShort(&p, member); p.state != before {

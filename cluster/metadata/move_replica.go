@@ -13,7 +13,7 @@ import (
 // because the moved log has all its records.
 //
 // If the field Empty is true, the broker has no log of the replica, and wants to create an empty log in Directory. Then
-// the command has no effect unless Superseded returns true for the replica.
+// the command has no effect unless Superseded returns true for the replica. It never has an effect while OnFormerDisk does.
 type MoveReplica struct {
 	Topic       wire.TopicID
 	Partition   int32
@@ -39,7 +39,7 @@ func (c MoveReplica) Decide(img *Image, env Env) Decision {
 	switch {
 	case dir == 0 || b.offline(directory(dir)):
 		return refused(wire.Errorf(wire.LogDirNotFound, "broker %d has no online directory %.300q", c.Broker, c.Directory))
-	case p.dirs[replica] == directory(dir), c.Empty && !img.superseded(&p, replica):
+	case p.dirs[replica] == directory(dir), c.Empty && !img.superseded(&p, replica), b.onFormerDisk(&p):
 		return Decision{}
 	}
 	records := []Record{&ReplicaMoved{Topic: t.number, Partition: p.number, Broker: c.Broker, Directory: byte(dir)}}

@@ -9,7 +9,7 @@ func (r *BrokerRegistered) fields(f *codec) {
 	text(f, &r.ClusterAddress, &r.Rack, &r.BootID)
 	f.bool(&r.Fenced)
 	number(f, &r.RaftID)
-	f.versionAndEndpoints(&r.MetadataVersion, &r.Endpoints)
+	r.Disks.fieldsAfter(f, &r.MetadataVersion, &r.Endpoints)
 }
 
 func (r *BrokerChanged) fields(f *codec) {

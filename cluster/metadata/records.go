@@ -97,6 +97,7 @@ type BrokerRegistered struct {
 	// MetadataVersion is the highest metadata version that the broker supports; 0 in the records of older versions.
 	MetadataVersion uint16
 	Endpoints       []wire.Endpoint // sorted by listener; empty in the records of older versions
+	Disks           DiskHistory
 }
 
 // BrokerChanged changes whether a broker is fenced, shutting down, or being removed. It can also complete the broker's

@@ -85,18 +85,15 @@ func (c RegisterBroker) Decide(img *Image, env Env) Decision {
 		return refuse(wire.Errorf(wire.DuplicateBrokerRegistration,
 			"broker %d is registered with other directories, and can be replaced only once it is fenced", c.ID))
 	}
-	records := []Record{&BrokerRegistered{
+	registered := &BrokerRegistered{
 		Broker: c.ID, Incarnation: c.Incarnation, Directories: slices.Clone(c.Directories),
 		Host: c.Host, Port: c.Port, ClusterAddress: c.ClusterAddress, Rack: c.Rack, BootID: c.BootID,
 		RaftID: c.RaftID, Fenced: c.Fenced, MetadataVersion: c.MetadataVersion, Endpoints: slices.Clone(c.Endpoints),
-	}}
+		Disks: DiskHistory{LastStarts: c.lastStarts(img, old)},
+	}
+	records := []Record{registered}
 	if old != nil {
-		outdated := c.outdatedReplicas(img, old)
-		if len(outdated) > 0 {
-			short := &ReplicaConditions{Broker: c.ID, Epoch: old.Epoch, Condition: ReplicaRefilling, Replicas: outdated}
-			records = slices.Insert(records, 0, Record(short)) // the new registration keeps the conditions
-		}
-		records = append(records, partitionsChanged(c.replicas(img, env, old, outdated))...)
+		records = newRestart(c, img, old, registered).records(env)
 	}
 	return Decision{Records: records, Reply: RegisteredBroker{ID: c.ID}}
 }
@@ -202,74 +199,4 @@ func (c RegisterBroker) repeats(old *Registration) bool {
 		again.RaftID = old.RaftID
 	}
 	return again.equal(old)
-}
-
-// replicas returns the new states of all partitions with a replica on the broker. A replica is complete if it has all
-// committed records. The restart of the broker has these effects on its replicas:
-//
-//   - With durability=fsync, a replica stays complete after any restart, unless the disk lost data or is an older copy.
-//   - With durability=replicated, a replica stays complete unless the machine restarted.
-//   - If all disks of the broker are new, its replicas are empty.
-//   - A replica in a missing directory stays complete, but cannot lead until the broker registers with this directory.
-//   - A replica that failed before the restart is usable again.
-func (c RegisterBroker) replicas(img *Image, env Env, old *broker, outdated []PartitionRef) []PartitionChange {
-	wiped := !slices.ContainsFunc(c.Directories, old.has)
-	rebooted := c.BootID == "" || c.BootID != old.BootID
-	registered := Registration{Directories: registeredDirectories(old.Directories, c.Directories)}
-	after := func(p *partition, replica int) availability {
-		switch {
-		case p.replicas[replica] != c.ID:
-			return img.availability(p, replica)
-		case registered.offline(p.dirs[replica]):
-			return unavailable
-		}
-		return availabilityOf(c.Fenced, false)
-	}
-	// lost reports whether the broker's replica was in a directory that an operator declared lost. Such a replica moves to
-	// another directory only if the partition has another complete replica.
-	lost := func(p *partition) bool {
-		return registered.lacks(p.dirs[slices.Index(p.replicas, c.ID)], c.Replaced)
-	}
-	damaged := make(map[wire.TopicPartition]bool, len(c.LostDurable))
-	for _, tp := range c.LostDurable {
-		damaged[tp] = true
-	}
-	var changes []PartitionChange
-	var of *topic
-	var r rules
-	for t, p := range img.hosted(c.ID) {
-		if t != of {
-			of, r = t, img.rulesOf(t, env.sentBy(c.ID), after)
-		}
-		switch member := p.member(c.ID); {
-		case wiped, (p.isr|p.elr)&^member != 0 && lost(&p):
-			p.displace(member, &registered)
-		case contains(outdated, p.ref()), damaged[wire.TopicPartition{Topic: t.id, Partition: p.number}]:
-			r.markShort(&p, member)
-		case rebooted && t.replicated:
-			p.markIncomplete(member)
-		default:
-			r.leaveISR(&p, member)
-		}
-		changes = append(changes, r.next(&p))
-	}
-	return changes
-}
-
-// displace moves a replica from a lost disk to another directory, where the replica begins with an empty log. A replica
-// that may be the only complete one stays in the lost directory, because the directory may work again. Once another replica
-// is elected uncleanly, the broker requests a new directory with MoveReplica.
-func (p *partition) displace(member ReplicaSet, to *Registration) {
-	last := p.isr|p.elr|p.lastKnownELR == member
-	p.removeFromSets(member)
-	if last {
-		p.lastKnownELR = member
-		return
-	}
-	p.dirs, p.assigned = slices.Clone(p.dirs), true
-	for i := range p.dirs {
-		if member.has(i) {
-			p.dirs[i] = to.nextDirectory(int(p.topic) + int(p.number))
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 type broker struct {
 	Registration
 	topics sorted[TopicNumber]
+	disks  DiskHistory
 	failed []PartitionRef // replicas that the broker cannot use, sorted by topic and partition
 
 	// Replicas whose condition is ReplicaDamaged or ReplicaRefilling, sorted by topic and partition.

@@ -264,7 +264,7 @@ func (b *broker) fields(f *codec) {
 	f.bool(&b.Draining)
 	list(f, &b.damaged, (*PartitionRef).fields)
 	list(f, &b.refilling, (*PartitionRef).fields)
-	f.versionAndEndpoints(&b.MetadataVersion, &b.Endpoints)
+	b.disks.fieldsAfter(f, &b.MetadataVersion, &b.Endpoints)
 }
 
 func (t *topic) head(f *codec) {

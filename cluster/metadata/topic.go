@@ -100,6 +100,11 @@ func (p *partition) member(broker wire.BrokerID) ReplicaSet {
 	return 1 << i
 }
 
+// directoryOf returns the directory of a broker's replica. The broker must have a replica.
+func (p *partition) directoryOf(broker wire.BrokerID) directory {
+	return p.dirs[slices.Index(p.replicas, broker)]
+}
+
 func (p *partition) ref() PartitionRef { return PartitionRef{p.topic, p.number} }
 
 func (p *partition) leaderID() wire.BrokerID {

@@ -18,8 +18,9 @@ type savedStarts struct {
 	Incarnations []wire.Incarnation `json:"incarnations"` // oldest first
 }
 
-// recordStart adds this process to the list of each log directory, and returns the lists. Errors do not stop the broker: a
-// list without the previous process only makes the replicas compare their logs with the other replicas.
+// recordStart adds this process to the list of each log directory, and returns the lists. Errors do not stop the broker. A
+// lost list only makes the replicas compare their logs with the other replicas. If the disk is full, recordStart returns the
+// list that the disk has, so that the controller expects no other one at the next start.
 func (n *Node) recordStart() (starts []metadata.DirectoryStarts) {
 	for _, d := range n.dirs {
 		name := filepath.Join(d.Path(), startsFile)
@@ -27,9 +28,13 @@ func (n *Node) recordStart() (starts []metadata.DirectoryStarts) {
 		if err := readJSON(n.opts.FS, name, &saved); err != nil {
 			n.log.Warn("file is unreadable and will be rebuilt", "file", name, "err", err)
 		}
-		saved.Incarnations = append(saved.Incarnations[max(len(saved.Incarnations)-maxStarts+1, 0):], n.incarnation)
-		if err := writeJSON(n.opts.FS, name, saved); err != nil {
-			n.log.Warn("cannot save the start of this broker; its next start will doubt this directory", "file", name, "err", err)
+		next := savedStarts{append(saved.Incarnations[max(len(saved.Incarnations)-maxStarts+1, 0):], n.incarnation)}
+		err := writeJSON(n.opts.FS, name, next)
+		if err != nil {
+			n.log.Warn("cannot save the start of this broker; its next start may doubt this directory", "file", name, "err", err)
+		}
+		if err == nil || len(saved.Incarnations) == 0 {
+			saved = next
 		}
 		starts = append(starts, metadata.DirectoryStarts{Directory: metadata.DirectoryID(d.Identity().DirectoryID), Incarnations: saved.Incarnations})
 	}
