@@ -355,9 +355,16 @@ func (b *Broker) createAndRegister(ctx context.Context) error {
 		}
 	}
 	registration := b.cfg.Registration
+	var waited time.Duration
 	for pause := firstRegisterPause; ; pause = min(2*pause, maxRegisterPause) {
 		registration.RaftID = b.controller.CurrentRaftID()
 		registered, err := controller.AskFor[metadata.RegisteredBroker](ctx, b.client, registration)
+		// A broker that has just changed its disks must wait until its previous process is fenced.
+		unfenced := errors.Is(registered.Err, wire.DuplicateBrokerRegistration)
+		if unfenced && waited < fencingPatience && b.sys.Pause(ctx, pause) {
+			waited += pause
+			continue
+		}
 		if err = cmp.Or(err, registered.Err); err != nil {
 			return fmt.Errorf("register broker %d: %w", b.cfg.ID, err)
 		}
@@ -378,6 +385,9 @@ const (
 	firstRegisterPause = 10 * time.Millisecond
 	maxRegisterPause   = time.Second
 )
+
+// fencingPatience is how long a starting broker waits until a process with its id and other directories is fenced.
+const fencingPatience = 15 * time.Second
 
 // abortTimeout is the time limit for stopping a broker whose start has failed.
 const abortTimeout = 10 * time.Second

@@ -53,6 +53,10 @@ func (c swapped) startWith(name string) {
 		c.reportLog(id, wire.Offset(id), 0)
 	}
 	c.do(ElectReported{})
+	var err error
+	if c.img, err = DecodeSnapshot(c.img.EncodeSnapshot()); err != nil { // the wait must survive a restart of the controller
+		c.t.Fatal(err)
+	}
 }
 
 // sequencesOf returns all sequences of one to n of the names.
