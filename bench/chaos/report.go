@@ -40,6 +40,7 @@ type Result struct {
 	Outdated     int64 `json:"outdated"`
 	Rewound      int64 `json:"rewound"`
 	Contested    int64 `json:"contested"`
+	Unprocessed  int64 `json:"unprocessed"`
 	Unhealed     int64 `json:"unhealed"`
 
 	Transactions Transactions `json:"transactions"`
@@ -152,6 +153,8 @@ func (r *Result) violations(kind history.Kind) *int64 {
 		return &r.Rewound
 	case history.Contested:
 		return &r.Contested
+	case history.Unprocessed:
+		return &r.Unprocessed
 	case history.Unhealed:
 		return &r.Unhealed
 	}
@@ -206,6 +209,7 @@ func (r *Result) Write(w io.Writer) error {
 	fmt.Fprintf(out, "old value of a key\t%d\n", r.Outdated)
 	fmt.Fprintf(out, "committed offset went back\t%d\n", r.Rewound)
 	fmt.Fprintf(out, "partition with two owners\t%d\n", r.Contested)
+	fmt.Fprintf(out, "orders not processed\t%d\n", r.Unprocessed)
 	fmt.Fprintf(out, "not recovered\t%d\n", r.Unhealed)
 	fmt.Fprintln(out, "\ntime without an acknowledgement after\tclient\tfaults\tmedian\tlargest")
 	for _, g := range r.Gaps {

@@ -320,7 +320,10 @@ func (t *Transfers) finish(ctx context.Context) error {
 	if err := within(t.placed.Stop); err != nil {
 		errs = append(errs, fmt.Errorf("some orders have no answer: %w", err))
 	}
-	errs = append(errs, within(func(ctx context.Context) error { return awaitCommitted(ctx, &t.placed.cfg, transferGroup) }))
+	if err := within(func(ctx context.Context) error { return awaitCommitted(ctx, &t.placed.cfg, transferGroup) }); err != nil {
+		// With a problem for this topic, the check counts the remaining orders as unprocessed instead of lost.
+		t.rec.Problem(t.now(), history.Place{Topic: ordersTopic, Partition: -1}.String(), err.Error())
+	}
 	t.cease()
 	if err := within(t.awaitWorkers); err != nil {
 		return errors.Join(append(errs, err)...)

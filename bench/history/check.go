@@ -102,6 +102,7 @@ type checker struct {
 	readers    []*reader
 	groups     map[groupPlace]*ownership
 	faults     []event
+	unhealed   []string // places of the problems
 	idle       []string // workloads that did nothing
 	acked      int64
 	finished   seconds // when the run ended; 0 before that
@@ -180,6 +181,7 @@ func (c *checker) apply(e *event) error {
 	case "replica":
 		return c.replica(e)
 	case "problem":
+		c.unhealed = append(c.unhealed, e.Topic)
 		c.found.add(Finding{Kind: Unhealed, Place: e.Topic, At: time.Duration(e.At)}, "%s", e.Text)
 	case "fault":
 		c.faults = append(c.faults, *e)

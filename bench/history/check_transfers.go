@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // checkTransfers checks a program that consumes orders, and produces a debit and a credit for each of them in transactions:
 //
@@ -36,8 +39,9 @@ func (c *checker) checkTransfers() (transacting bool, complete int) {
 		if w.topic.content != Orders {
 			continue
 		}
+		reached := c.ordersReached(w)
 		for number := range w.sends {
-			if c.checkOrder(w, record{writer: uint32(id), number: uint32(number)}, &w.sends[number]) {
+			if c.checkOrder(w, record{writer: uint32(id), number: uint32(number)}, &w.sends[number], number < reached) {
 				complete++
 			}
 		}
@@ -45,8 +49,20 @@ func (c *checker) checkTransfers() (transacting bool, complete int) {
 	return transacting, complete
 }
 
+// ordersReached returns how many orders of a writer the program has reached. These are all orders, unless the history has a problem
+// for their topic: then the program has not committed the end offsets in time, and has reached only the last order with a transfer.
+func (c *checker) ordersReached(w *writer) int {
+	n := len(w.sends)
+	if slices.Contains(c.unhealed, Place{Topic: w.topic.name, Partition: -1}.String()) {
+		for n > 0 && w.sends[n-1].debits == 0 {
+			n--
+		}
+	}
+	return n
+}
+
 // checkOrder returns whether an order became exactly one transfer. It adds a violation if the number of transfers does not fit the outcome of the order.
-func (c *checker) checkOrder(w *writer, order record, s *sent) bool {
+func (c *checker) checkOrder(w *writer, order record, s *sent, reached bool) bool {
 	add := func(kind Kind, format string, args ...any) {
 		c.add(kind, w.place, s.at.seconds(), near{spot: &spot{int64(order.number), int64(order.number), "order"}, records: []record{order}}, format, args...)
 	}
@@ -55,6 +71,8 @@ func (c *checker) checkOrder(w *writer, order record, s *sent) bool {
 		add(Torn, "order %s has %s, but %s, so the sum of all accounts has changed", order, counted(s.debits, "debit"), counted(s.credits, "credit"))
 	case s.debits > 1:
 		add(Doubled, "order %s became %d transfers", order, s.debits)
+	case s.debits == 0 && s.state == acked && !reached:
+		add(Unprocessed, "order %s was acknowledged at offset %d, but the workers had not reached it when the run ended", order, s.offset)
 	case s.debits == 0 && s.state == acked:
 		add(Lost, "order %s was acknowledged at offset %d, but became no transfer", order, s.offset)
 	case s.debits == 1 && s.state == aborted:

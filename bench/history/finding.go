@@ -24,12 +24,14 @@ const (
 	Uncommitted  Kind = "uncommitted"  // a read_committed reader got a record of a transaction that was not committed
 	Rewound      Kind = "rewound"      // the committed offset of a group went back
 	Contested    Kind = "contested"    // two members of a group owned one partition at the same time
+	Unprocessed  Kind = "unprocessed"  // the workers had not reached an acknowledged order when the run ended
 	Unhealed     Kind = "unhealed"     // the cluster did not recover after the last fault
 )
 
 // Kinds lists all kinds in the order of a report.
 var Kinds = []Kind{
-	Lost, Doubled, Reordered, Misplaced, Inconsistent, Unwritten, Phantom, Skipped, Outdated, Diverged, Torn, Uncommitted, Rewound, Contested, Unhealed,
+	Lost, Doubled, Reordered, Misplaced, Inconsistent, Unwritten, Phantom, Skipped, Outdated, Diverged, Torn, Uncommitted, Rewound, Contested,
+	Unprocessed, Unhealed,
 }
 
 // Finding is a violation.

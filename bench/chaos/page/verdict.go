@@ -83,6 +83,10 @@ var wordsOf = map[history.Kind]words{
 		"partition with two owners", "partition had two owners in its group", "partitions had two owners in their group",
 		"the coordinator accepted the commit of a member after another member had got its partition",
 	},
+	history.Unprocessed: {
+		"orders not processed", "order was not processed in time", "orders were not processed in time",
+		"the workers had not reached an acknowledged order when the run ended",
+	},
 	history.Unhealed: {
 		"not recovered", "part of the cluster did not recover from the faults", "parts of the cluster did not recover from the faults",
 		"a broker did not restart, replicas are not in sync, or records have no answer or cannot be read",
