@@ -90,7 +90,7 @@ func (s *clusterSource) Fetch(_ context.Context, _ wire.BrokerID, fetches []mirr
 			continue
 		}
 		got := b.Fetch(&wire.Fetch{
-			Topic: f.ID, Partition: f.Partition, CurrentEpoch: f.Leader.LeaderEpoch, LastFetchedEpoch: f.LastEpoch,
+			Topic: f.ID, Partition: f.Partition, CurrentEpoch: f.Leader.LeaderEpoch, LastFetchedEpoch: f.LastEpoch, Unfiltered: true,
 			FetchOffset: f.Offset, MaxBytes: int(f.MaxBytes), AtLeastOne: true,
 		})
 		answers[i] = mirror.Fetched{Err: got.Err, Start: got.LogStartOffset, End: got.HighWatermark, Diverging: got.Diverging}

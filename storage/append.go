@@ -132,6 +132,7 @@ func (l *Log) publishAppend(cfg *LogConfig, s *segment, batches []byte, next wir
 			s.firstTimestamp, s.hasFirst = l.ageTimestamp(h.MaxTimestamp), true
 		}
 		s.indexes.add(&h, s.base, position, cfg.IndexIntervalBytes)
+		s.noteRemnant(&h)
 		l.noteTime(s, &h, position)
 		l.addEpoch(&h)
 		l.noteGap(end, &h)

@@ -163,7 +163,10 @@ func (l *Log) lend(f *openFile, v view, offset wire.Offset, maxBytes int, atLeas
 	if length, err = l.verifiedLength(f, v, position, length, h.BaseOffset); err != nil {
 		return wire.Records{}, err
 	}
-	return wire.Records{File: f, Position: position, Length: int(length), Count: v.count(&h, offset, length, limit-position), Omitted: int(omitted)}, nil
+	return wire.Records{
+		File: f, Position: position, Length: int(length), Count: v.count(&h, offset, length, limit-position),
+		Omitted: int(omitted), Remnants: v.s.remnants.Load(),
+	}, nil
 }
 
 // incomplete returns how many bytes of the file range [begin, end) belong to a large batch that continues after this
@@ -272,6 +275,7 @@ func (l *Log) verifiedLength(f *openFile, v view, position, length int64, offset
 			break
 		}
 		l.repairEpoch(f, v.s, w.pos, &h)
+		v.s.noteRemnant(&h)
 		transactional = transactional || ofTransaction(&h)
 		w.advance(&h)
 	}

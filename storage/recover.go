@@ -180,6 +180,7 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 			r.epochs.read(&h)
 			l.noteGap(w.next, &h)
 		}
+		s.noteRemnant(&h)
 		if ofTransaction(&h) {
 			l.noteTransaction(s)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // The files of a segment are named after its base offset, with twenty digits.
@@ -71,8 +72,8 @@ func parseOffsetFile(name, suffix string) (wire.Offset, bool) {
 }
 
 // segment is one .log file with its indexes. It holds the batches of a range of offsets. Only the last segment
-// of a log grows; the others are sealed. The log's mutex guards all fields that change, except truncatedAt, repairs, swap, stamps,
-// and the fields of type fileSlot.
+// of a log grows; the others are sealed. The log's mutex guards all fields that change, except truncatedAt, repairs, remnants, swap,
+// stamps, and the fields of type fileSlot.
 type segment struct {
 	base    wire.Offset
 	size    int64 // bytes of valid batches; after a failed write, the file may have more bytes
@@ -100,6 +101,8 @@ type segment struct {
 	// bytes after this position. They are not damage.
 	truncatedAt atomic.Int64
 	repairs     atomic.Uint64 // number of leader epochs that were corrected in the file
+	// remnants is set once a remnant of compaction is written or verified, which is before a reader gets it (trust.go).
+	remnants atomic.Bool
 
 	// swap is the temporary name of a compacted segment's .log file, or "" if the file has its final name. The
 	// mutex Log.naming guards this field.
@@ -126,6 +129,13 @@ func newSegment(base wire.Offset) *segment {
 // of uint32, relative returns the nearest value in the range.
 func (s *segment) relative(offset wire.Offset) uint32 {
 	return uint32(min(max(offset-s.base, 0), math.MaxUint32))
+}
+
+// noteRemnant must be called for each batch before it is trusted.
+func (s *segment) noteRemnant(h *record.Header) {
+	if h.Remnant() {
+		s.remnants.Store(true)
+	}
 }
 
 // modifiedMillis returns the time of the last write to a segment, in milliseconds since 1970.

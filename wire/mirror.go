@@ -4,6 +4,10 @@ import "time"
 
 // This file has what operators see of mirrors. mirror_work.go has what the brokers tell each other.
 
+// MirrorClientID is the client id with which a mirror fetches. A source of Troupe sends this client the empty batches too,
+// since the mirror compares logs and rebuilds the state of producers from them.
+const MirrorClientID = "troupe-mirror"
+
 // MirrorConfig says what a mirror follows. It has no secrets.
 type MirrorConfig struct {
 	Name   string

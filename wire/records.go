@@ -17,7 +17,10 @@ type Records struct {
 	Count int
 	// Omitted is 0, unless a large batch is left out because only its beginning fits within the reader's limit. Omitted is
 	// then the size of this beginning. A fetch that waits for a minimum number of bytes counts these bytes, too.
+	// Empty batches that a consumer does not get count in the same way.
 	Omitted int
+	// Remnants is set if the batches may include remnants of compaction: see record.Header.Remnant.
+	Remnants bool
 
 	// Sent counts the records that consumers of the topic have received. It may be nil.
 	Sent *TrafficCounter

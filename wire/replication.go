@@ -79,6 +79,8 @@ type Fetch struct {
 	// Listener is the client's listener. The leader names only followers that have this listener, since the client cannot connect
 	// to others.
 	Listener string
+	// Unfiltered asks for the batches as the log has them, including the empty ones. No protocol has this field.
+	Unfiltered bool
 }
 
 // Fetched answers a Fetch with the records that the partition has now. The receiver releases Records. After an error,

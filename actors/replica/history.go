@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/remote"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // history reads the records of a partition from both tiers, and prefers the disk. Its methods never wait for the
@@ -20,10 +21,12 @@ type history struct {
 	ps   *Partitions // nil for a follower, which reads only its disk
 	part *Partition
 	log  *storage.Log
+
+	skipEmpty bool // see remote.Reader
 }
 
 func (ps *Partitions) history(part *Partition, log *storage.Log) history {
-	return history{ps, part, log}
+	return history{ps: ps, part: part, log: log}
 }
 
 // leadingHistory is like the method leading, but also returns the records.
@@ -84,6 +87,7 @@ func (h history) read(
 	case offset >= upTo:
 		return wire.Records{}, nil, nil
 	}
+	r.SkipEmpty = h.skipEmpty
 	records, aborted, err = r.Read(offset, upTo, maxBytes, atLeastOne)
 	if errors.Is(err, remote.ErrEnd) {
 		return h.read(r.Head.End, upTo, maxBytes, atLeastOne, isolation)
@@ -92,6 +96,18 @@ func (h history) read(
 		aborted = nil
 	}
 	return records, aborted, err
+}
+
+// fetch is like read, but leaves out the batches that the client must not get.
+func (h history) fetch(f *wire.Fetch, upTo wire.Offset) (wire.Records, []wire.AbortedTransaction, error) {
+	h.skipEmpty = !f.Unfiltered
+	read := func(offset wire.Offset, maxBytes int) (wire.Records, []wire.AbortedTransaction, error) {
+		return h.read(offset, upTo, maxBytes, f.AtLeastOne, f.Isolation)
+	}
+	if f.Unfiltered {
+		return read(f.FetchOffset, f.MaxBytes)
+	}
+	return record.ReadFiltered(f, upTo, read)
 }
 
 // await is like read for at least one batch, but waits for downloads until the context ends.

@@ -153,7 +153,7 @@ func read(fetched *wire.Fetched, h history, f *wire.Fetch) {
 		next.FetchOffset, f = f.FetchOffset+1, &next
 	}
 	var aborted []wire.AbortedTransaction
-	fetched.Records, aborted, fetched.Err = h.read(f.FetchOffset, upTo, f.MaxBytes, f.AtLeastOne, f.Isolation)
+	fetched.Records, aborted, fetched.Err = h.fetch(f, upTo)
 	if len(aborted) > 0 && !planted.AbortNotIndexed {
 		fetched.Aborted = aborted
 	}

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"errors"
-	"io"
 	"math"
 
 	"github.com/troupe-mq/troupe/cluster/share"
@@ -27,12 +25,8 @@ type shareRead struct {
 	err     error
 }
 
-const (
-	// shareReadBytes is the largest part of the log that is read for one ShareFetch, unless the first batch is larger.
-	shareReadBytes = 4 << 20
-	// headersBytes is the size of the pieces in which headers are read. One piece can contain several small batches.
-	headersBytes = 4 << 10
-)
+// shareReadBytes is the largest part of the log that is read for one ShareFetch, unless the first batch is larger.
+const shareReadBytes = 4 << 20
 
 // read finds the batches, beginning at the offset read.from. It may wait for the disk.
 func (read *shareRead) read(h history, isolation wire.IsolationLevel) {
@@ -60,38 +54,20 @@ func (read *shareRead) read(h history, isolation wire.IsolationLevel) {
 func (read *shareRead) scan() ([]share.Source, error) {
 	var (
 		sources []share.Source
-		piece   = make([]byte, 0, headersBytes)
-		begin   int // position of the piece in the records
-		found   int // number of records found so far
+		end     int // bytes of the batches found so far
+		found   int // number of their records
 	)
-	r := &read.records
-	at := 0
-	for at+record.HeaderBytes <= r.Length && found < read.fetch.Records {
-		if at < begin || at+record.HeaderBytes > begin+len(piece) {
-			begin, piece = at, piece[:min(headersBytes, r.Length-at)]
-			if n, err := r.File.ReadAt(piece, r.Position+int64(at)); n < len(piece) {
-				if err == nil || errors.Is(err, io.EOF) {
-					err = io.ErrUnexpectedEOF
-				}
-				return nil, err
-			}
-		}
-		h, err := record.ParseHeader(piece[at-begin:])
-		if err != nil {
-			return nil, err
-		}
-		if at+h.Size() > r.Length {
-			break
-		}
+	err := record.EachHeader(&read.records, func(at int, h record.Header) bool {
 		read.batches = append(read.batches, share.Batch{First: h.BaseOffset, Last: h.LastOffset(), Skip: h.Count == 0})
 		read.thinned = append(read.thinned, h.Count <= h.LastOffsetDelta)
 		read.starts = append(read.starts, at)
 		sources = append(sources, share.Source{Producer: h.Producer, Transactional: h.Transactional(), Marker: h.Control()})
 		found += int(h.NextOffset() - max(h.BaseOffset, read.from))
-		at += h.Size()
-	}
-	r.Length = at
-	return sources, nil
+		end = at + h.Size()
+		return found < read.fetch.Records
+	})
+	read.records.Length = end
+	return sources, err
 }
 
 // skipCompacted makes the first batch that the group gets begin with a record that compaction has kept. Otherwise a member

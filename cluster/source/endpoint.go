@@ -74,7 +74,7 @@ func (c *Client) connect(e endpoint) (*kgo.Client, error) {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9) // later versions lack the names of topics
 	client, err := kgo.NewClient(kgo.SeedBrokers(e.address), kgo.Dialer(c.dial), kgo.SASL(c.mechanisms...),
-		kgo.ClientID("troupe-mirror"), kgo.DisableClientMetrics(), kgo.MaxVersions(versions), kgo.MetadataMaxAge(time.Hour),
+		kgo.ClientID(wire.MirrorClientID), kgo.DisableClientMetrics(), kgo.MaxVersions(versions), kgo.MetadataMaxAge(time.Hour),
 		kgo.RequestTimeoutOverhead(timeout), kgo.ConnIdleTimeout(2*time.Minute), kgo.BrokerMaxReadBytes(maxAnswerBytes))
 	if err != nil {
 		return nil, c.explain(e.address, err)

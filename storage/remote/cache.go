@@ -29,7 +29,14 @@ type Cache struct {
 	running              int
 	bytes, spentBytes    int64 // of all chunks that are not queued, and of the spent ones
 	tidying              bool  // a timer will call tidy
+
+	// emptyFrom has the offset from which a chunk has only empty batches, if it ends with one. An entry outlasts its chunk.
+	// Otherwise a consumer at that offset would need this chunk and the next one at once, and each could evict the other.
+	emptyFrom map[itemKey]wire.Offset
 }
+
+// maxEmptyFrom is the number of entries at which Cache.emptyFrom is cleared.
+const maxEmptyFrom = 16 << 10
 
 // CacheConfig lists what a Cache needs.
 type CacheConfig struct {
@@ -82,7 +89,7 @@ type item struct {
 
 // NewCache returns an empty cache. It has neither goroutines nor timers while it is empty.
 func NewCache(cfg CacheConfig) *Cache {
-	return &Cache{CacheConfig: cfg, items: make(map[itemKey]*item)}
+	return &Cache{CacheConfig: cfg, items: make(map[itemKey]*item), emptyFrom: make(map[itemKey]wire.Offset)}
 }
 
 // Figures returns the number of downloads that wait, and the size of the chunks.
@@ -124,6 +131,15 @@ func (c *Cache) get(f Folder, e tier.Entry) (*item, error) {
 	it.lent++
 	it.moveTo(&c.fresh)
 	return it, nil
+}
+
+// evictedEmpty reports whether a chunk is not in memory, and is known to have no records at or above an offset.
+func (c *Cache) evictedEmpty(f Folder, e tier.Entry, offset wire.Offset) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	from, known := c.emptyFrom[keyOf(f, e)]
+	it := c.items[keyOf(f, e)]
+	return known && offset >= from && (it == nil || it.chunk == nil)
 }
 
 // readAhead begins the download of a chunk that no reader needs yet. It leaves half of the room and of the slots to
@@ -259,6 +275,12 @@ func (c *Cache) download(it *item) {
 	defer c.mu.Unlock()
 	if c.running--; err != nil {
 		c.bytes -= roomFor(e)
+	}
+	if got != nil && got.recordsEnd < e.To {
+		if len(c.emptyFrom) == maxEmptyFrom {
+			clear(c.emptyFrom)
+		}
+		c.emptyFrom[keyOf(f, e)] = got.recordsEnd
 	}
 	it.pending.End()
 	it.pending, it.chunk, it.list, it.err, it.used = nil, got, m, err, c.Now()

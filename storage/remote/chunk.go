@@ -17,10 +17,11 @@ import (
 
 // chunk is a verified chunk in memory.
 type chunk struct {
-	buffer  *wire.Buffer
-	batches []byte // in buffer
-	marks   []mark // a sparse index; the first batch has an entry
-	aborted []abortedRange
+	buffer     *wire.Buffer
+	batches    []byte // in buffer
+	marks      []mark // a sparse index; the first batch has an entry
+	aborted    []abortedRange
+	recordsEnd wire.Offset // end of the last batch that is not empty, exclusive; 0 if all are empty
 }
 
 type mark struct {
@@ -97,6 +98,9 @@ func (c *chunk) index(aborted []wire.AbortedTransaction) error {
 		if open := unmarked[h.Producer]; h.Control() && len(open) > 0 && aborted[open[0]].FirstOffset < h.BaseOffset {
 			c.aborted[open[0]].marker, unmarked[h.Producer] = h.BaseOffset, open[1:]
 		}
+		if h.Count > 0 {
+			c.recordsEnd = h.NextOffset()
+		}
 		end = at + h.Size()
 	}
 	if end != len(c.batches) {
@@ -142,6 +146,7 @@ func (c *chunk) cut(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (r 
 			break
 		}
 		r.Length += h.Size()
+		r.Remnants = r.Remnants || h.Remnant()
 		r.Count += int(h.NextOffset() - max(h.BaseOffset, offset))
 		end = h.NextOffset()
 	}

@@ -14,6 +14,8 @@ type Reader struct {
 	Cache  *Cache
 	Folder Folder
 	Head   *tier.Head
+	// SkipEmpty allows Read to leave out empty batches, except the last one below upTo, if that saves a download.
+	SkipEmpty bool
 }
 
 // ErrEnd means that the tier has no record at or above an offset.
@@ -53,6 +55,9 @@ func (r Reader) Read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (w
 	for e, err := range m.Chunks(offset, r.Head.End, r.page, nil) {
 		if err != nil {
 			return wire.Records{}, nil, err
+		}
+		if r.SkipEmpty && e.To < upTo && r.Cache.evictedEmpty(r.Folder, e, offset) {
+			continue
 		}
 		it, err := r.Cache.get(r.Folder, e)
 		if err != nil {

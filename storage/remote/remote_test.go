@@ -17,7 +17,9 @@ import (
 )
 
 // pairs is a log with one record in each batch, and two batches in each segment. A record's timestamp is its offset.
-type pairs struct{}
+type pairs struct {
+	emptyBelow wire.Offset // compaction has removed the records below this offset
+}
 
 func batchAt(offset wire.Offset) []byte {
 	var b record.Builder
@@ -28,8 +30,16 @@ func batchAt(offset wire.Offset) []byte {
 	return batch
 }
 
-func (pairs) AppendStable(b []byte, offset, _ wire.Offset, _ int) ([]byte, []wire.AbortedTransaction, error) {
-	return append(append(b, batchAt(offset)...), batchAt(offset+1)...), []wire.AbortedTransaction{{Producer: 9}}, nil
+func (p pairs) AppendStable(b []byte, offset, _ wire.Offset, _ int) ([]byte, []wire.AbortedTransaction, error) {
+	for _, batch := range [][]byte{batchAt(offset), batchAt(offset + 1)} {
+		if h, _ := record.ParseHeader(batch); h.BaseOffset < p.emptyBelow {
+			var w record.Rewriter
+			w.Reset(h, record.NoTimestamp)
+			batch = w.Finish()
+		}
+		b = append(b, batch...)
+	}
+	return b, []wire.AbortedTransaction{{Producer: 9}}, nil
 }
 
 func newTestCache(t *testing.T, bytes int64) *Cache {
@@ -40,13 +50,13 @@ func newTestCache(t *testing.T, bytes int64) *Cache {
 }
 
 // upload puts objects with one chunk each.
-func upload(t *testing.T, store *objectstest.Memory, cache *Cache, partition int32, count, pageChunks int) Reader {
+func (p pairs) upload(t *testing.T, store *objectstest.Memory, cache *Cache, partition int32, count, pageChunks int) Reader {
 	t.Helper()
 	f := Folder{Store: store, Cluster: "c", TopicPartition: wire.TopicPartition{Partition: partition}}
 	head, m := tier.Head{ID: 7}, new(tier.Manifest)
 	for range count {
 		o := Object{Upload: tier.Upload{Name: head.NextName(3, 5)}}
-		filled := o.Fill(f.TopicPartition, pairs{}, head.End, head.End+2, time.Now())
+		filled := o.Fill(f.TopicPartition, p, head.End, head.End+2, time.Now())
 		x, err := m.Extend(&head, o.Upload, f.Pages(t.Context()), pageChunks)
 		if err = errors.Join(filled, err, store.Put(t.Context(), f.Key(o.Name), o.Content), f.Put(t.Context(), &x)); err != nil {
 			t.Fatal(err)
@@ -77,7 +87,7 @@ func readAll(t *testing.T, r Reader) error {
 
 func TestDamagedObjectIsNeverServed(t *testing.T) {
 	store := objectstest.NewMemory()
-	r := upload(t, store, nil, 0, 1, 1)
+	r := pairs{}.upload(t, store, nil, 0, 1, 1)
 	for _, key := range store.Keys("") {
 		intact := bytes.Clone(store.Content(key))
 		for at := len(listMagic); at < len(intact); at++ {
@@ -108,7 +118,7 @@ func TestReadersOfMorePartitionsThanFitDownloadEachChunkOnce(t *testing.T) {
 		var readers sync.WaitGroup
 		for partition := range int32(partitions) {
 			readers.Go(func() {
-				if err := readAll(t, upload(t, store, cache, partition, objects, 100)); err != nil {
+				if err := readAll(t, pairs{}.upload(t, store, cache, partition, objects, 100)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -124,10 +134,32 @@ func TestReadersOfMorePartitionsThanFitDownloadEachChunkOnce(t *testing.T) {
 	})
 }
 
+func TestConsumerPassesMoreEmptyChunksThanCacheHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for emptyBelow, wantBytes := range map[wire.Offset]int{5: len(batchAt(5)), 6: record.HeaderBytes} {
+			r := pairs{emptyBelow}.upload(t, objectstest.NewMemory(), newTestCache(t, 1), 0, 3, 40)
+			r.SkipEmpty = true
+			read := func(offset wire.Offset, maxBytes int) (wire.Records, []wire.AbortedTransaction, error) {
+				return r.Read(offset, r.Head.End, maxBytes, true)
+			}
+			f := &wire.Fetch{AtLeastOne: true}
+			records, _, err := record.ReadFiltered(f, r.Head.End, read)
+			for waits := 0; waits < 4 && wire.PendingIn(err) != nil; waits++ { // for the manifest and each chunk
+				wire.PendingIn(err).Wait(t.Context())
+				records, _, err = record.ReadFiltered(f, r.Head.End, read)
+			}
+			if err != nil || records.Length != wantBytes {
+				t.Errorf("fetch with %d empty batches = %d bytes, %v; want the last batch with %d", emptyBelow, records.Length, err, wantBytes)
+			}
+			records.Release()
+		}
+	})
+}
+
 func TestReadAheadHidesLatencyOfStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := objectstest.NewMemory()
-		r := upload(t, store, newTestCache(t, 1<<20), 0, 100, 40)
+		r := pairs{}.upload(t, store, newTestCache(t, 1<<20), 0, 100, 40)
 		store.SetFault(func(string, string) error { time.Sleep(100 * time.Millisecond); return nil })
 		began := time.Now()
 		if err := readAll(t, r); err != nil || time.Since(began) > 4*time.Second {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
@@ -21,6 +22,10 @@ const (
 	fetchTopicIDs    = 13
 	fetchEndpoints   = 16
 )
+
+// fetchOfKafkaGo is the version of Fetch in which segmentio/kafka-go reads. After an answer with only an empty batch, this
+// library reads the partition again from offset 1.
+const fetchOfKafkaGo = 10
 
 var fetchShape = shape{
 	flexible: fetchFlexible,
@@ -292,11 +297,20 @@ func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 			Topic: p.topic, Partition: p.key.partition, CurrentEpoch: p.epoch, LastFetchedEpoch: p.lastEpoch, FetchOffset: p.offset,
 			MaxBytes: max(0, min(int(p.maxBytes), room)), AtLeastOne: f.records == 0,
 			Isolation: wire.IsolationLevel(q.IsolationLevel), Rack: q.Rack, Listener: c.caller.Listener,
+			Unfiltered: string(c.request.clientID) == wire.MirrorClientID,
 		}
 		r.fetched = c.server.backend.Fetch(&f.ask)
 		r.end = endOf(&r.fetched, f.ask.Isolation)
 		if r.fetched.Err != nil || r.fetched.Diverging != nil || r.fetched.Preferred != nil {
 			f.urgent = true
+		}
+		if r.fetched.Records.Length == record.HeaderBytes && !f.ask.Unfiltered {
+			// The log ends with this empty batch. kafkajs fetches it again and again, so it must neither end the wait nor
+			// count as the first batch of the answer.
+			if q.Version == fetchOfKafkaGo {
+				r.fetched.Records.Release()
+			}
+			continue
 		}
 		f.records += r.fetched.Records.Length
 		f.omitted += r.fetched.Records.Omitted

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // goldenFetch returns a request for four partitions, a different kind of result for each of them, and the expected answer.
@@ -343,5 +344,24 @@ func TestFetchFromTruncatedFileClosesConnection(t *testing.T) {
 	}
 	if !strings.Contains(h.log.String(), "records cannot be read") {
 		t.Errorf("log = %s, want \"records cannot be read\"", h.log.String())
+	}
+}
+
+// The first partition ends with an empty batch. The second one gets a batch that exceeds the client's limit.
+func TestEmptyBatchAtEndOfLogDoesNotHoldUpOtherPartitions(t *testing.T) {
+	for version, want := range map[int16][]string{fetchOfKafkaGo: {"0", "1+"}, 11: {"0+", "1+"}} {
+		backend := newFakeBackend()
+		topic := backend.create("orders", 2)
+		backend.wholeBatches, backend.parked = true, make(chan struct{}, 10)
+		l := backend.logs[wire.TopicPartition{Topic: topic.ID}]
+		l.bytes, l.batches, l.end = make([]byte, record.HeaderBytes), []fakeBatch{{end: 1}}, 1
+		h := start(t, backend)
+		f := newFetcher(h, t, version, topic)
+		q := f.request(f.all())
+		q.MaxWaitMillis, q.Topics[0].Partitions[1].PartitionMaxBytes = 60_000, 100
+		f.send(q)
+		<-backend.parked
+		h.produceTo(t, topic, 1, 1000)
+		f.expectAnswer(f.receive(q, 1).(*kmsg.FetchResponse), want...)
 	}
 }

@@ -25,6 +25,7 @@
 //	builder.go   building batches; rewrite.go copies a batch without some of its records, for compaction
 //	codec.go     compression, with gzip; the other codecs are in snappy.go, lz4.go and zstd.go
 //	aborted.go   finding the records of aborted transactions
+//	filter.go    which batches a consumer gets; lent.go reads the headers of batches in a file, and joins parts of it
 //	partition.go the partition of a key
 //	find.go      finding the next valid batch in a damaged file
 //	lookup.go    finding a record by its timestamp; stream.go decompresses the records in pieces for this search
