@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -18,21 +19,18 @@ import (
 // replicas. The founder has the last complete replica of "one" and "two". Its former disks have "two", and a deleted "one".
 type diskSwap struct {
 	*shop
-	victim *virtualBroker
+	victim *virtual.Broker
 	disks  map[string]diskCopy
 }
 
-func newDiskSwap(c *virtualCluster, data []string) *diskSwap {
+func newDiskSwap(c *virtual.Cluster, data []string) *diskSwap {
 	s := &diskSwap{
-		shop:   &shop{virtualCluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}},
-		victim: c.brokers[0], disks: map[string]diskCopy{},
+		shop:   &shop{Cluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}},
+		victim: c.Brokers[0], disks: map[string]diskCopy{},
 	}
-	s.victim.cfg.Data = data
-	for _, b := range c.brokers {
-		b.start(nil)
-		c.await("a new broker serves clients", b.ready)
-	}
-	s.victim.cfg.Join = []string{c.brokers[2].cfg.Cluster}
+	s.victim.Config.Data = data
+	c.Found()
+	s.victim.Config.Join = []string{c.Brokers[2].Config.Cluster}
 	s.reconnect()
 	s.createTopic("one", nil, 1)
 	s.createTopic("two", nil, 1, 2)
@@ -48,16 +46,16 @@ func newDiskSwap(c *virtualCluster, data []string) *diskSwap {
 	s.stopAs("older")
 	s.startWith("older")
 	s.awaitHealthy()
-	c.brokers[1].stop()
+	c.Brokers[1].Stop()
 	s.produceToAll()
 	s.stopAs("right")
-	c.brokers[1].start(nil)
-	c.await("broker 2 serves clients", c.brokers[1].ready)
+	c.Brokers[1].Start(nil)
+	c.Await("broker 2 serves clients", c.Brokers[1].Ready)
 	return s
 }
 
 func (s *diskSwap) recreate(topic string, replicas ...wire.BrokerID) {
-	s.await("delete "+topic, func(ctx context.Context) error { return s.client.DeleteTopic(ctx, topic) })
+	s.Await("delete "+topic, func(ctx context.Context) error { return s.client.DeleteTopic(ctx, topic) })
 	delete(s.committed, topic)
 	s.createTopic(topic, nil, replicas...)
 	s.reconnect()
@@ -70,20 +68,20 @@ func (s *diskSwap) produceToAll() {
 }
 
 func (s *diskSwap) stopAs(disk string) {
-	s.victim.stop()
-	s.disks[disk] = s.victim.copyDisk()
+	s.victim.Stop()
+	s.disks[disk] = diskCopy(s.victim.Copy(virtual.Data))
 }
 
 func (s *diskSwap) startWith(disk string) {
-	s.victim.restoreDisk(s.disks[disk])
-	s.victim.start(nil)
-	s.await("the broker serves clients with the "+disk+" disk", s.victim.ready)
+	s.victim.Restore(virtual.Data, virtual.Files(s.disks[disk]))
+	s.victim.Start(nil)
+	s.Await("the broker serves clients with the "+disk+" disk", s.victim.Ready)
 	time.Sleep(12 * time.Second) // long enough for any election
 }
 
 func (s *diskSwap) awaitHealth(what string, ok func(wire.ClusterHealth) bool) {
-	s.t.Helper()
-	s.await(what, func(ctx context.Context) error {
+	s.T.Helper()
+	s.Await(what, func(ctx context.Context) error {
 		health, err := s.client.ClusterHealth(ctx)
 		if err == nil && !ok(health) {
 			err = fmt.Errorf("health: %q", health.Reasons)
@@ -93,28 +91,28 @@ func (s *diskSwap) awaitHealth(what string, ok func(wire.ClusterHealth) bool) {
 }
 
 func (s *diskSwap) awaitHealthy() {
-	s.t.Helper()
+	s.T.Helper()
 	s.awaitHealth("the cluster is healthy", func(h wire.ClusterHealth) bool { return h.Healthy })
 }
 
 func (s *diskSwap) expectAllRecords() {
-	s.t.Helper()
+	s.T.Helper()
 	s.awaitHealthy()
 	s.reconnect()
 	s.produceToAll()
 	for _, topic := range slices.Sorted(maps.Keys(s.committed)) {
-		s.must("read "+topic, func(ctx context.Context) error { return s.read(ctx, topic) })
+		s.Must("read "+topic, func(ctx context.Context) error { return s.read(ctx, topic) })
 	}
 }
 
 func TestStartsWithWrongDisksLoseNoRecords(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	for _, data := range [][]string{{virtualData}, {virtualData + "/a", virtualData + "/b"}} {
+	for _, data := range [][]string{{virtual.Data}, {virtual.Data + "/a", virtual.Data + "/b"}} {
 		for _, disks := range []string{"former former", "older older", "empty older former", "older empty former empty"} {
 			t.Run(fmt.Sprint(len(data), " ", disks), func(t *testing.T) {
 				t.Parallel()
-				inVirtualCluster(t, shopSettings, func(c *virtualCluster) {
+				inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
 					s := newDiskSwap(c, data)
 					for disk := range strings.FieldsSeq(disks) {
 						s.startWith(disk)
@@ -136,11 +134,11 @@ func TestStartWithOneWrongDiskOfTwoLosesNoRecords(t *testing.T) {
 		for _, dir := range []string{"a/", "b/"} {
 			t.Run(dir+disk, func(t *testing.T) {
 				t.Parallel()
-				inVirtualCluster(t, shopSettings, func(c *virtualCluster) {
-					s := newDiskSwap(c, []string{virtualData + "/a", virtualData + "/b"})
+				inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
+					s := newDiskSwap(c, []string{virtual.Data + "/a", virtual.Data + "/b"})
 					for _, from := range []string{disk, "right"} {
-						s.victim.stop()
-						s.disks["mixed"] = s.victim.copyDisk()
+						s.victim.Stop()
+						s.disks["mixed"] = diskCopy(s.victim.Copy(virtual.Data))
 						s.disks["mixed"].revert(dir, s.disks[from])
 						s.startWith("mixed")
 						s.produce("three", nil)
@@ -159,8 +157,8 @@ func TestOperatorEndsWaitForRightDisk(t *testing.T) {
 		for _, recreates := range []bool{false, true} {
 			t.Run(fmt.Sprint(disk, " recreates=", recreates), func(t *testing.T) {
 				t.Parallel()
-				inVirtualCluster(t, shopSettings, func(c *virtualCluster) {
-					s := newDiskSwap(c, []string{virtualData})
+				inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
+					s := newDiskSwap(c, []string{virtual.Data})
 					s.startWith(disk)
 					s.awaitHealth("health names the disk", func(h wire.ClusterHealth) bool {
 						return strings.Contains(strings.Join(h.Reasons, "\n"), "two/0 waits for the right disk of broker 1")
@@ -170,7 +168,7 @@ func TestOperatorEndsWaitForRightDisk(t *testing.T) {
 					if recreates {
 						s.recreate("two", 1, 2)
 					}
-					s.must("elect uncleanly", func(ctx context.Context) error {
+					s.Must("elect uncleanly", func(ctx context.Context) error {
 						_, err := s.client.ElectLeaders(ctx, true)
 						return err
 					})
