@@ -198,6 +198,9 @@ func (b *Broker) HandOver(ctx context.Context) error { return b.membership.HandO
 // Ready returns nil while this broker may serve clients: it is registered, not fenced, and has a lease.
 func (b *Broker) Ready() error { return b.membership.Ready() }
 
+// WhileFresh returns a context that ends once this broker knows its metadata to be stale, and must disconnect its clients.
+func (b *Broker) WhileFresh() context.Context { return b.membership.WhileFresh() }
+
 // QuorumPeriod returns when this process first and last had a controller. Both times are zero if it never had one.
 func (b *Broker) QuorumPeriod() (first, last time.Time) { return b.membership.QuorumPeriod() }
 

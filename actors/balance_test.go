@@ -395,7 +395,7 @@ func TestBrokerOfReleasedVersionIsNotAskedAndCanBeRemoved(t *testing.T) {
 func TestMetricsCountWhatBlocksMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		registry := prometheus.NewPedanticRegistry()
-		c := startWith(t, Dependencies{FS: blankDisk(t), Metrics: NewMetrics(registry), Logger: slog.New(slog.DiscardHandler)})
+		c := startWith(t, blankDisk(t), Dependencies{Metrics: NewMetrics(registry), Logger: slog.New(slog.DiscardHandler)})
 		defer c.end()
 		c.disk.SetFree(1 << 30)
 		c.awaitBalance("the full disk blocks", func(s *wire.Balance) bool { return len(s.Blockers) > 0 })

@@ -132,8 +132,7 @@ func (c Config) Validate() error {
 
 // Dependencies are the parts that a broker uses but does not own. The caller closes them after Stop.
 type Dependencies struct {
-	Dirs       []*storage.Dir // the first directory has the metadata log
-	FS         storage.FS
+	Dirs       []*storage.Dir        // the first directory has the metadata log
 	RaftID     uint64                // id with which this broker votes on the metadata log; changes if that log is lost
 	Links      system.Links          // to other brokers; nil if there are none
 	GossipKeys controller.GossipKeys // nil: gossip is not encrypted
@@ -159,7 +158,7 @@ func Start(ctx context.Context, cfg Config, deps Dependencies) (*Broker, error) 
 	}
 	metrics := cmp.Or(deps.Metrics, &Metrics{})
 	b := &Broker{cfg: cfg, dirs: deps.Dirs, logLevels: deps.LogLevels, ended: make(chan struct{})}
-	panics := failures{deps.FS, filepath.Join(deps.Dirs[0].Path(), failuresDir), cfg.Version, deps.Logger}
+	panics := failures{deps.Dirs[0].FS(), filepath.Join(deps.Dirs[0].Path(), failuresDir), cfg.Version, deps.Logger}
 	b.sys = system.New(system.Config{
 		Self: cfg.ID, Incarnation: cfg.Incarnation, Links: deps.Links, Metrics: metrics.system, Now: deps.Now, Logger: deps.Logger, Panicked: panics.write,
 	})
@@ -194,13 +193,13 @@ func (b *Broker) createTopic(ctx context.Context, t wire.NewTopic) error {
 // once the metadata log is open.
 func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan struct{}, err error) {
 	cfg := &b.cfg
-	b.disks = controller.NewDisks(deps.FS, deps.Dirs, cfg.Offline, cfg.MaxLag, deps.Now())
+	b.disks = controller.NewDisks(deps.Dirs, cfg.Offline, cfg.MaxLag, deps.Now())
 	if b.client, err = controller.NewClient(b.sys); err != nil {
 		return nil, err
 	}
 	b.membership = controller.NewMembership(b.sys)
 	b.controller = controller.NewSupervisor(controller.SupervisorConfig{
-		Sys: b.sys, Client: b.client, FS: deps.FS, Dirs: deps.Dirs, RaftID: deps.RaftID,
+		Sys: b.sys, Client: b.client, FS: deps.Dirs[0].FS(), Dirs: deps.Dirs, RaftID: deps.RaftID,
 		ClusterID: cfg.ClusterID, Join: cfg.Join, Alone: cfg.Alone, Static: cfg.Static, Registration: cfg.Registration,
 		Quorum: &b.quorum, Reports: &b.reports,
 	})

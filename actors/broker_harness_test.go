@@ -38,16 +38,16 @@ var lastIncarnation wire.Incarnation = 1
 // start starts a broker that runs alone. The paths are its log directories, by default /data.
 func start(t *testing.T, disk storage.FS, paths ...string) *testBroker {
 	t.Helper()
-	return startWith(t, Dependencies{FS: disk, Logger: slog.New(slog.DiscardHandler)}, paths...)
+	return startWith(t, disk, Dependencies{Logger: slog.New(slog.DiscardHandler)}, paths...)
 }
 
 // startWith is like start, but the test chooses the dependencies, such as the logger or the metrics.
-func startWith(t *testing.T, deps Dependencies, paths ...string) *testBroker {
+func startWith(t *testing.T, disk storage.FS, deps Dependencies, paths ...string) *testBroker {
 	t.Helper()
 	if len(paths) == 0 {
 		paths = []string{"/data"}
 	}
-	c := &testBroker{t: t, disk: faultfs.New(deps.FS)}
+	c := &testBroker{t: t, disk: faultfs.New(disk)}
 	lastIncarnation++
 	cfg := DefaultConfig()
 	cfg.ID, cfg.Incarnation, cfg.ClusterID = 1, lastIncarnation, "cluster"
@@ -60,7 +60,7 @@ func startWith(t *testing.T, deps Dependencies, paths ...string) *testBroker {
 		cfg.Registration.Directories = append(cfg.Registration.Directories, metadata.DirectoryID(dir.Identity().DirectoryID))
 	}
 	var err error
-	deps.Dirs, deps.FS, deps.RaftID, deps.Now = c.dirs, c.disk, 1, c.now
+	deps.Dirs, deps.RaftID, deps.Now = c.dirs, 1, c.now
 	c.Broker, err = Start(t.Context(), cfg, deps)
 	if err != nil {
 		t.Fatal(err)

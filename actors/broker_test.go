@@ -166,7 +166,7 @@ func TestBrokerDoesNotRegisterInAnotherCluster(t *testing.T) {
 		cfg := c.cfg
 		cfg.ClusterID = "another"
 		c.dirs = []*storage.Dir{openDir(t, disk, "/data")}
-		broker, err := Start(t.Context(), cfg, Dependencies{FS: disk, Dirs: c.dirs, RaftID: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		broker, err := Start(t.Context(), cfg, Dependencies{Dirs: c.dirs, RaftID: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 		if !errors.Is(err, wire.InconsistentClusterID) {
 			t.Errorf("start with the metadata log of another cluster = %v, want %v", err, wire.InconsistentClusterID)
 		}

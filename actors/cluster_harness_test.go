@@ -151,7 +151,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 		cfg.Registration.Directories = append(cfg.Registration.Directories, metadata.DirectoryID(second.Identity().DirectoryID))
 	}
 	c.Broker, err = Start(ctx, cfg, Dependencies{
-		Dirs: c.dirs, FS: c.disk, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: cmp.Or(cl.logger, logger),
+		Dirs: c.dirs, RaftID: identity.RaftID, Links: cl.net.join(id, incarnation), Now: c.now, Logger: cmp.Or(cl.logger, logger),
 		Connections: twoConnections,
 		OpenSource:  func([]string, wire.MirrorLogin, string) (mirror.Source, error) { return &cl.source, nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {

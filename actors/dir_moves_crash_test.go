@@ -160,7 +160,7 @@ func startOn(t *testing.T, disk storage.FS, incarnation wire.Incarnation, paths 
 	ctx, cancel := context.WithTimeout(t.Context(), startStopTimeout)
 	defer cancel()
 	var err error
-	if c.Broker, err = Start(ctx, cfg, Dependencies{Dirs: c.dirs, FS: c.disk, RaftID: 1, Now: c.now, Logger: logger}); err != nil {
+	if c.Broker, err = Start(ctx, cfg, Dependencies{Dirs: c.dirs, RaftID: 1, Now: c.now, Logger: logger}); err != nil {
 		t.Fatal(err)
 	}
 	return c

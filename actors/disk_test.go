@@ -108,7 +108,7 @@ func TestBrokerDoesNotLeadPartitionsOfMissingDisks(t *testing.T) {
 		missing := c.dirs[1].Identity().DirectoryID
 		c.end()
 		var logged strings.Builder
-		c = startWith(t, Dependencies{FS: disk, Logger: slog.New(slog.NewTextHandler(&logged, nil))}, "/data")
+		c = startWith(t, disk, Dependencies{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, "/data")
 		for slot, topic := range topics {
 			c.produce(&r, 10+slot, topic, wire.AcksAll, recordsOf(1, wire.NoProducer, 0))
 			reply := r.one(t, 10+slot)

@@ -33,7 +33,7 @@ func startOnDisk(b *testing.B, path string) (broker *Broker, stop func()) {
 		Directories:     []metadata.DirectoryID{metadata.DirectoryID(dir.Identity().DirectoryID)},
 		MetadataVersion: metadata.LatestMetadataVersion,
 	}
-	broker, err = Start(b.Context(), cfg, Dependencies{Dirs: []*storage.Dir{dir}, FS: storage.OSFS{}, RaftID: 1, Now: time.Now, Logger: logger})
+	broker, err = Start(b.Context(), cfg, Dependencies{Dirs: []*storage.Dir{dir}, RaftID: 1, Now: time.Now, Logger: logger})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -80,7 +80,7 @@ func TestReportsAreAboutTheSameGroupsIfThereAreTooMany(t *testing.T) {
 func TestSettingLimitsGroupsWithLagAndLogSaysSoOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged strings.Builder
-		c := startWith(t, Dependencies{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		c := startWith(t, crashfs.New(), Dependencies{Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 		defer c.end()
 		c.topic("orders", 1)
 		for _, id := range []wire.GroupID{"a", "b", "c"} {

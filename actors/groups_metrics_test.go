@@ -17,7 +17,7 @@ import (
 func startCounted(t *testing.T) (*testBroker, *prometheus.Registry) {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
-	c := startWith(t, Dependencies{FS: crashfs.New(), Logger: slog.New(slog.DiscardHandler), Metrics: NewMetrics(registry)})
+	c := startWith(t, crashfs.New(), Dependencies{Logger: slog.New(slog.DiscardHandler), Metrics: NewMetrics(registry)})
 	c.topic("orders", 1)
 	return c, registry
 }

@@ -177,7 +177,7 @@ func killWhile(t *testing.T, c *testBroker, at, how string) {
 func TestSilentMemberIsRemovedAfterItsSessionTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logged := &lockedLog{}
-		c := startWith(t, Dependencies{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(logged, nil))})
+		c := startWith(t, crashfs.New(), Dependencies{Logger: slog.New(slog.NewTextHandler(logged, nil))})
 		defer c.end()
 		c.topic("orders", 1)
 		m := &member{c: c, group: "billing"}

@@ -53,6 +53,9 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 	for _, blocker := range described.Blockers {
 		h.warn("replicas cannot move: %s", blocker)
 	}
+	for i := range described.Brokers {
+		h.addTroubles(&described.Brokers[i]) // first, because a disk can be the cause of the other reasons
+	}
 	for _, b := range image.Brokers() {
 		if b.Fenced {
 			kind := becauseWarned
@@ -66,7 +69,6 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 	}
 	for i := range described.Brokers {
 		h.checkReachable(&described.Brokers[i], image.Self)
-		h.addTroubles(&described.Brokers[i])
 		for _, warning := range described.Brokers[i].Warnings {
 			h.warn("broker %d: %s", described.Brokers[i].ID, warning)
 		}
@@ -216,7 +218,8 @@ func (h *health) checkQuorum(q *wire.Quorum) {
 				"a voter of the metadata log no longer exists, because its broker was removed or has got a new log: "+
 					"the controller will replace this voter")
 		} else {
-			h.add(becauseOfBrokers, "a voter of the metadata log, on broker %d, has sent no message for %s", v.Broker, v.Silent.Round(time.Second))
+			h.add(becauseOfBrokers, "a voter of the metadata log, on broker %d, has failed to answer or to store entries for %s",
+				v.Broker, v.Silent.Round(time.Second))
 			h.adviseRestart(becauseOfBrokers, v.Broker)
 		}
 	}

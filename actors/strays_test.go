@@ -190,7 +190,7 @@ func TestMovedLogIsShortOnlyIfItLacksRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			var logged strings.Builder
-			startWith(t, Dependencies{FS: disk, Logger: slog.New(slog.NewTextHandler(&logged, nil))}, "/data", "/more").end()
+			startWith(t, disk, Dependencies{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, "/data", "/more").end()
 			if got := strings.Contains(logged.String(), "log is in another directory"); got != older {
 				t.Errorf("moved log is older: %t; it counts as short = %t; the log is:\n%s", older, got, &logged)
 			}

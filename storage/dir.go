@@ -18,7 +18,8 @@ import (
 // Dir is a log directory: the logs of many partitions on one disk. The first failed write or sync takes the directory
 // offline. It stays offline until OpenDir opens it again.
 type Dir struct {
-	fsys    FS
+	fsys    FS // a watchedFS
+	running *operations
 	path    string
 	cfg     DirConfig
 	log     *slog.Logger
@@ -94,9 +95,10 @@ func OpenDir(fsys FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewMetrics(nil)
 	}
+	watched := watchedFS{below: fsys, running: new(operations)}
 	d := &Dir{
-		fsys: fsys, path: path, cfg: cfg, log: log, metrics: cfg.Metrics, lock: lock,
-		files:    &fileCache{fsys: fsys, limit: cfg.MaxOpenFiles, metrics: cfg.Metrics},
+		fsys: watched, running: watched.running, path: path, cfg: cfg, log: log, metrics: cfg.Metrics, lock: lock,
+		files:    &fileCache{fsys: watched, limit: cfg.MaxOpenFiles, metrics: cfg.Metrics},
 		stopping: make(chan struct{}), failed: make(chan struct{}), partitions: map[partitionName]*partitionState{}, recentlyClosed: map[partitionName]bool{},
 	}
 	d.opener.limit = cfg.OpenConcurrency

@@ -18,10 +18,16 @@ const (
 type syncTime struct {
 	mean time.Duration
 	slow bool
+	hung bool // the last sync was overdue
 }
 
-// after returns the state after one more sync.
+// after returns the state after one more sync. A fast sync after an overdue one shows that a hang has ended. The mean
+// then begins anew, because it would need minutes to fall.
 func (t syncTime) after(took time.Duration) syncTime {
+	if t.hung && took < slowSync/2 {
+		return syncTime{mean: took}
+	}
+	t.hung = took >= OverdueAfter
 	t.mean += (took - t.mean) / syncTimeWeight
 	t.slow = t.mean >= slowSync || t.slow && t.mean >= slowSync/2
 	return t

@@ -61,6 +61,9 @@ func (m *HeartbeatReply) fields(c *codec) {
 	c.failure(&m.Err)
 	number(c, &m.Controller)
 	c.bool(&m.Fenced, &m.MayStop)
+	if c.more() {
+		unsigned(c, &m.Applied)
+	}
 }
 
 func (m *Hint) fields(c *codec) {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -9,6 +10,8 @@ import (
 // of the problem in ClusterBroker.Troubles.
 func DiskAdvice(broker BrokerID, trouble string) string {
 	switch {
+	case isHang(trouble):
+		return fmt.Sprintf("look for errors of the disk in the kernel's log on broker %d; the broker recovers by itself once the disk responds", broker)
 	case strings.Contains(trouble, " is slow: "):
 		return fmt.Sprintf("find out whether the disk of broker %d begins to fail, or whether another program uses it too", broker)
 	case strings.Contains(trouble, " is full: "):
@@ -17,3 +20,8 @@ func DiskAdvice(broker BrokerID, trouble string) string {
 	return fmt.Sprintf("repair or mount the disk of broker %d, and restart the broker; "+
 		"if the disk is lost permanently, replace the log directory: troupe cluster replace-directory --help", broker)
 }
+
+// HasHungDisk reports whether the broker has reported a disk that hangs.
+func (m *ClusterBroker) HasHungDisk() bool { return slices.ContainsFunc(m.Troubles, isHang) }
+
+func isHang(trouble string) bool { return strings.Contains(trouble, " hangs: ") }

@@ -248,6 +248,8 @@ type HeartbeatReply struct {
 	Controller BrokerID
 	Fenced     bool
 	MayStop    bool // the broker is shutting down, and leads no partition that another replica could take over now
+	// Applied is the index of the controller's image. It is 0 if the sender is not the controller, or has an older version.
+	Applied uint64
 }
 
 // Hint reports to the controller that a broker may have failed.

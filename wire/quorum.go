@@ -18,7 +18,7 @@ type QuorumMember struct {
 	Broker BrokerID      // NoBroker if no registered broker has this RaftID
 	RaftID uint64        // id of the copy in the Raft group
 	Match  uint64        // index of the last entry that the member is known to have
-	Silent time.Duration // time since the last message from the member
+	Silent time.Duration // time since the last message from the member, or the time that it needs to store an entry if that is longer
 }
 
 // MetadataPosition says how far one broker's copy of the metadata log reaches on its disk.
@@ -38,5 +38,5 @@ const ShortMetadataPrefix = "its metadata log "
 // timeout of brokers.
 const VoterSilence = 3 * time.Second
 
-// Answers reports whether the member belongs to a registered broker, and has sent a message recently.
+// Answers reports whether the member belongs to a registered broker, has sent a message recently, and stores entries.
 func (m *QuorumMember) Answers() bool { return m.Broker != NoBroker && m.Silent < VoterSilence }

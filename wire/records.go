@@ -48,6 +48,12 @@ type RecordFile interface {
 	Release()
 }
 
+// ReadWatcher is a RecordFile that notices reads that hang. SendFile reads through the descriptor, which would bypass the file.
+type ReadWatcher interface {
+	// WatchRead returns read(socket), and counts this call as a read of the file. The call must not wait for the socket.
+	WatchRead(read func(socket uintptr) bool, socket uintptr) bool
+}
+
 // Release ends the use of the file. A second call does nothing.
 func (r *Records) Release() {
 	if r.File != nil {

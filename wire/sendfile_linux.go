@@ -31,7 +31,7 @@ func SendfileSocket(c net.Conn) syscall.RawConn {
 // client expects the full size.
 func SendFile(socket syscall.RawConn, header []byte, fd uintptr, r *Records, wrote func(n int)) error {
 	var failed error
-	err := socket.Write(func(socket uintptr) bool {
+	send := func(socket uintptr) bool {
 		for len(header) > 0 || r.Length > 0 {
 			var n int
 			var err error
@@ -60,6 +60,12 @@ func SendFile(socket syscall.RawConn, header []byte, fd uintptr, r *Records, wro
 			wrote(n)
 		}
 		return true
+	}
+	err := socket.Write(func(socket uintptr) bool {
+		if file, ok := r.File.(ReadWatcher); ok {
+			return file.WatchRead(send, socket)
+		}
+		return send(socket)
 	})
 	if err != nil {
 		return err

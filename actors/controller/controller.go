@@ -50,6 +50,7 @@ import (
 //	peers.go          raft messages from and to other brokers
 //	short_log.go      notices that the log has lost entries or votes
 //	quorum.go         changes of the voters, and elections that do not wait for the election timeout
+//	stalls.go         copies of the log that cannot store entries
 //	liveness.go       heartbeats, hints that brokers are dead, and the fencing of brokers
 //	chores.go         changes that the controller makes without a request
 //	serving.go        sends the committed log to observers
@@ -74,6 +75,7 @@ type controller struct {
 	cancelTick scheduler.CancelFunc
 
 	node      *raft.RawNode     // nil until the log is open
+	unopened  error             // why the log did not open, while this actor observes without it; or nil
 	storage   *raftStorage      // durable entries since the last snapshot; used by this actor only
 	confState *raftpb.ConfState // voters and learners of the metadata log
 	pumping   bool              // a pumpRaft message is in the mailbox
@@ -272,6 +274,10 @@ func (c *controller) onStarted(ctx actor.Context) {
 
 func (c *controller) onTick(ctx actor.Context) {
 	if c.ended {
+		return
+	}
+	if c.unopened != nil {
+		c.observeWithoutLog(ctx)
 		return
 	}
 	c.tickRaft(ctx)

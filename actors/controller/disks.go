@@ -8,17 +8,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 )
 
 // Disks monitors the log directories of a broker, for its heartbeats. A disk that hangs returns no error. So Disks
 // writes a small file to each directory every few seconds. If a write takes too long, the heartbeats report that the
-// disk is unhealthy.
+// disk is unhealthy, and the broker is fenced. If another operation is overdue while this probe succeeds, the broker only
+// hands over what other brokers can take (slow_disks.go).
 type Disks struct {
 	dirs    []*storage.Dir
-	maxLag  time.Duration // how long a disk must stay slow before the controller moves leaderships away from it
-	offline []string      // paths of directories whose disk is not mounted
-	fsys    storage.FS
+	ids     []metadata.DirectoryID      // of each of dirs; a copy, because Dir.Identity can wait for the disk
+	maxLag  time.Duration               // how long a disk must stay slow before the controller moves leaderships away from it
+	offline []string                    // paths of directories whose disk is not mounted
 	wrote   []atomic.Pointer[time.Time] // start of the last successful probe, for each of dirs
 }
 
@@ -31,9 +33,10 @@ const (
 
 // NewDisks returns the disks of a broker. The parameter "offline" has the paths of the log directories that are not mounted. If
 // a disk stays slow for longer than maxLag, the controller moves leaderships away from it (slow_disks.go).
-func NewDisks(fsys storage.FS, dirs []*storage.Dir, offline []string, maxLag time.Duration, now time.Time) *Disks {
-	d := &Disks{dirs: dirs, maxLag: maxLag, offline: offline, fsys: fsys, wrote: make([]atomic.Pointer[time.Time], len(dirs))}
-	for i := range d.wrote {
+func NewDisks(dirs []*storage.Dir, offline []string, maxLag time.Duration, now time.Time) *Disks {
+	d := &Disks{dirs: dirs, maxLag: maxLag, offline: offline, wrote: make([]atomic.Pointer[time.Time], len(dirs))}
+	for i, dir := range dirs {
+		d.ids = append(d.ids, metadata.DirectoryID(dir.Identity().DirectoryID))
 		d.wrote[i].Store(&now)
 	}
 	return d
@@ -62,9 +65,12 @@ func (d *Disks) Troubles() (troubles []string) {
 	}
 	for _, dir := range d.dirs {
 		mean, slow := dir.SyncTime()
+		overdue, hangs := dir.Overdue()
 		switch {
 		case dir.Err() != nil:
 			troubles = append(troubles, fmt.Sprintf("log directory %.200s is offline: %.200v", dir.Path(), dir.Err()))
+		case hangs:
+			troubles = append(troubles, fmt.Sprintf("the disk of log directory %.200s hangs: %s", dir.Path(), overdue.Complaint()))
 		case !dir.Writable():
 			troubles = append(troubles, fmt.Sprintf("the disk of log directory %.200s is full: it takes no more records until space is freed", dir.Path()))
 		case slow:
@@ -88,16 +94,16 @@ func (d *Disks) probe(i int, now func() time.Time, ending <-chan struct{}) {
 		}
 		began := now()
 		// A full disk counts as healthy, because it still responds. Too many open files are not the fault of the disk.
-		if err := d.write(d.dirs[i].Path()); err == nil || storage.IsFull(err) || storage.IsOutOfDescriptors(err) {
+		if err := writeProbe(d.dirs[i]); err == nil || storage.IsFull(err) || storage.IsOutOfDescriptors(err) {
 			d.wrote[i].Store(&began)
 			d.dirs[i].NoteSync(now().Sub(began)) // so that the sync time of a disk is known even without other writes
 		}
 	}
 }
 
-// write writes and syncs the probe file of a directory.
-func (d *Disks) write(dir string) error {
-	f, err := d.fsys.OpenFile(filepath.Join(dir, probeFile), os.O_RDWR|os.O_CREATE, 0o644)
+// writeProbe writes and syncs the probe file of a directory.
+func writeProbe(dir *storage.Dir) error {
+	f, err := dir.FS().OpenFile(filepath.Join(dir.Path(), probeFile), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

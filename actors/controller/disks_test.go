@@ -23,7 +23,7 @@ func TestDiskIsUnhealthyAfterIOErrorsButNotWhenFull(t *testing.T) {
 				t.Fatal(openErr)
 			}
 			disk.Fail(faultfs.Rule{Kind: faultfs.Open, Match: faultfs.Base(probeFile), Times: -1, Err: err})
-			p := NewDisks(disk, []*storage.Dir{dir}, nil, time.Second, time.Now())
+			p := NewDisks([]*storage.Dir{dir}, nil, time.Second, time.Now())
 			ending, ended := make(chan struct{}), make(chan struct{})
 			go func() {
 				defer close(ended)

@@ -26,6 +26,7 @@ type membershipActor struct {
 	client     *Client
 	disks      *Disks
 	granted    *atomic.Pointer[grant]   // published lease
+	freshness  *freshness               // published result of staleness
 	recovered  *atomic.Bool             // this broker has opened its logs (Membership.Recovered)
 	leaseEnded func()                   // called when the lease has expired
 	sent       *metadata.RegisterBroker // the registration that this broker has sent
@@ -44,6 +45,7 @@ type membershipActor struct {
 	left          bool              // this broker is shutting down, and gets no leaderships until it has restarted
 	full          bool              // a disk was full at the last heartbeat, so other brokers should lead
 	slow          slowDisks
+	staleness     metadata.Staleness
 	completionDue time.Time // earliest time at which completeRegistration may send its next command
 	transferBegan time.Time // first attempt to transfer the leadership of the metadata log; zero if none
 }
@@ -133,6 +135,7 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	}
 	m.noteLease()
 	m.noteRoom()
+	m.noteStaleness()
 	m.reportSlowDisks(&registration)
 	m.completeRegistration(&registration)
 	m.id++
@@ -182,6 +185,9 @@ func (m *membershipActor) toController(ctx actor.Context, message wire.PeerMessa
 // onReply extends the lease, or stores the reason why the controller has not extended it.
 func (m *membershipActor) onReply(ctx actor.Context, msg *wire.HeartbeatReply) {
 	m.lease.Answered(msg)
+	if msg.Applied > 0 {
+		m.staleness.Answered(m.sys.Image.Load().Index(), msg.Applied, m.sys.Now())
+	}
 	if msg.Err == nil && msg.Fenced != m.fenced {
 		m.fenced = msg.Fenced
 		m.arm(ctx)

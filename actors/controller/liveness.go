@@ -79,7 +79,7 @@ func (c *controller) onHeartbeat(ctx actor.Context, msg *wire.Heartbeat) {
 	}
 	c.noteReport(msg)
 	reply, change := c.overseer.liveness.Heartbeat(msg, c.image, c.cfg.now())
-	reply.Controller = c.cfg.self
+	reply.Controller, reply.Applied = c.cfg.self, c.image.Index()
 	c.read(ctx, answer{member: from, reply: &reply})
 	if change != nil {
 		c.onPropose(ctx, &propose{command: change})
@@ -153,6 +153,7 @@ func (c *controller) oversee(ctx actor.Context) {
 		c.onPropose(ctx, c.overseer.fence)
 	}
 	c.chooseVoters(now)
+	c.proposeIfIdle(now)
 	c.doChores(ctx, now)
 }
 

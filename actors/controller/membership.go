@@ -18,9 +18,10 @@ import (
 // from the heartbeats of the membershipActor. A broker that was started without links to other brokers needs no lease,
 // and has no membershipActor.
 type Membership struct {
-	sys     *system.System
-	actor   *actor.PID // the membershipActor, or nil
-	granted atomic.Pointer[grant]
+	sys       *system.System
+	actor     *actor.PID // the membershipActor, or nil
+	granted   atomic.Pointer[grant]
+	freshness freshness
 	// Recovered is true once each log that the broker had at its start is open, or known to be unusable. Before
 	// that, the broker must not be elected as the leader of a partition.
 	Recovered atomic.Bool
@@ -35,7 +36,11 @@ type grant struct {
 }
 
 // NewMembership returns the membership of a broker that has not sent a heartbeat yet.
-func NewMembership(sys *system.System) *Membership { return &Membership{sys: sys} }
+func NewMembership(sys *system.System) *Membership {
+	m := &Membership{sys: sys}
+	m.freshness.renew()
+	return m
+}
 
 // Start starts the heartbeats and the probes of the disks, unless the broker runs alone. It makes the membershipActor
 // call leaseEnded each time that the lease has expired. The parameter "registration" is the command with which this broker
@@ -52,7 +57,7 @@ func (m *Membership) Start(client *Client, disks *Disks, registration *metadata.
 	m.actor, err = sys.SpawnVital(membershipName, func() actor.Actor {
 		return &membershipActor{
 			sys: sys, client: client, disks: disks, granted: &m.granted, recovered: &m.Recovered, leaseEnded: leaseEnded,
-			sent: registration, warnings: warnings, hints: make(map[wire.BrokerID]*wire.Hint),
+			freshness: &m.freshness, sent: registration, warnings: warnings, hints: make(map[wire.BrokerID]*wire.Hint),
 		}
 	})
 	return err
@@ -101,8 +106,8 @@ func (m *Membership) HandOver(ctx context.Context) error {
 	}
 }
 
-// Ready returns nil while this broker may serve clients: it is registered, not fenced, and has a lease. Otherwise Ready
-// returns the reason.
+// Ready returns nil while this broker may serve clients: it is registered, not fenced, and has a lease, and its
+// metadata is not stale. Otherwise Ready returns the reason.
 func (m *Membership) Ready() error {
 	image := m.sys.Image.Load()
 	switch registration, registered := image.Registration(m.sys.Self); {
@@ -112,6 +117,8 @@ func (m *Membership) Ready() error {
 		return errors.New("this broker is not registered yet")
 	case m.sys.Peers == nil || len(image.Brokers()) == 1:
 		return nil // there is no other broker that could replace this one
+	case m.freshness.stale():
+		return errStale
 	case registration.Fenced:
 		return errFenced
 	case !m.Leased():

@@ -11,8 +11,8 @@ import (
 )
 
 // observing is the state of an observer: a broker that fetches the committed metadata log from another broker.
-// Voters and learners observe only while their raft node receives nothing from a leader. An observer sends a
-// FetchMetadata to one broker at a time. That broker replies when the log has new entries.
+// Voters and learners observe only while their raft node receives nothing from a leader, or cannot store it.
+// An observer sends a FetchMetadata to one broker at a time. That broker replies when the log has new entries.
 //
 // The raft node and the fetches may deliver the same entries. So an entry is applied only if it directly follows the
 // last entry in the metadata image.
@@ -43,13 +43,15 @@ func (o *observing) linkDown(id wire.BrokerID) {
 	}
 }
 
-// observe sends the next fetch, unless the raft node leads or follows, or a fetch is under way.
+// observe sends the next fetch, unless the raft node delivers the committed entries, or a fetch is under way.
 func (c *controller) observe(ctx actor.Context) {
 	o, now := &c.observing, c.cfg.now()
-	if c.ended || c.node == nil || c.cfg.peers == nil || c.leading || c.following() || now.Before(o.deadline) {
+	delivers := c.leading || c.following() && !c.quorum.disk.stalled(now)
+	if c.ended || c.cfg.peers == nil || delivers || now.Before(o.deadline) {
 		return
 	}
-	if c.applying.busy || c.awaitsWitnesses() {
+	starting := c.unopened == nil && (c.node == nil || c.awaitsWitnesses())
+	if c.applying.busy || starting {
 		return // onApplied or the next tick calls observe again
 	}
 	if o.asking { // the last fetch got no reply in time

@@ -22,6 +22,11 @@ type quorum struct {
 	changing    uint64 // index of the last proposed change of the voters
 	rules       metadata.Quorum
 	lastMessage map[uint64]time.Time // time of the last message from each other voter, while this voter leads
+
+	progress    map[uint64]metadata.MemberProgress // of each voter and learner, while this voter leads
+	transferDue time.Time                          // earliest time at which transferIfStalled tries again
+	idleAt      uint64                             // index of the last entry that proposeIfIdle has seen
+	idleSince   time.Time                          // when proposeIfIdle first saw that entry
 }
 
 const (
@@ -30,32 +35,7 @@ const (
 	// urgentTicks is the number of ticks in which a voter requests votes after the leader's process has ended. One request may not be
 	// enough: the other voters refuse their votes until they have noticed the end of that process, too.
 	urgentTicks = 4
-	// diskPatience is how long a write to the leader's metadata log may take before another voter should lead.
-	diskPatience = 2 * time.Second
 )
-
-// pendingWrites counts the writes that the metadata log has not finished.
-type pendingWrites struct {
-	outstanding int       // number of writes
-	since       time.Time // when the log began to work on the oldest of them
-}
-
-func (d *pendingWrites) asked(now time.Time) {
-	if d.outstanding == 0 {
-		d.since = now
-	}
-	d.outstanding++
-}
-
-func (d *pendingWrites) answered(n int, now time.Time) {
-	d.outstanding -= n
-	d.since = now
-}
-
-// stalled returns whether a write has taken longer than diskPatience.
-func (d *pendingWrites) stalled(now time.Time) bool {
-	return d.outstanding > 0 && now.Sub(d.since) >= diskPatience
-}
 
 // snapshotSent sets the time limit of a snapshot that was sent to another voter. Raft sends no entries to that voter
 // until the snapshot is confirmed or reported as failed.
@@ -179,17 +159,6 @@ func (c *controller) campaign() {
 	}
 }
 
-// transferIfStalled lets another voter lead when the disk of this leader hangs. The other voters can still commit the
-// entries of this leader. But the leader does not apply an entry before its own disk has the entry. Until then, it cannot answer the
-// callers.
-func (c *controller) transferIfStalled(now time.Time) {
-	if c.leading && !c.alone() && c.quorum.disk.stalled(now) {
-		c.quorum.disk.since = now // tries again after diskPatience, if no other voter leads by then
-		c.logger.Warn("write to the metadata log hangs; another voter should lead", "took", diskPatience)
-		c.onTransferLeadership()
-	}
-}
-
 // onTransferLeadership transfers the leadership to the reachable voter with the most complete log.
 func (c *controller) onTransferLeadership() {
 	if c.node == nil || !c.leading {
@@ -231,15 +200,16 @@ func (c *controller) chooseVoters(now time.Time) {
 }
 
 // raftMembers returns the voters and learners. Only the raft leader knows where their logs end, and how long they have
-// been silent.
+// been silent or stalled.
 func (c *controller) raftMembers(now time.Time) (members []metadata.RaftMember) {
 	c.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		m := metadata.RaftMember{ID: id, Learner: kind == raft.ProgressTypeLearner}
-		if c.leading {
-			m.Match = p.Match
-		}
 		if last, ok := c.quorum.lastMessage[id]; ok && c.leading && id != c.cfg.raftID {
 			m.Silent = now.Sub(last)
+		}
+		if c.leading {
+			m.Match = p.Match
+			m.Stalled = c.stalledFor(m, now)
 		}
 		members = append(members, m)
 	})
@@ -263,12 +233,18 @@ func (c *controller) publishQuorum() {
 	if c.cfg.quorum == nil {
 		return
 	}
+	if c.node == nil { // the log is not open, so the voters are unknown
+		c.cfg.quorum.Store(&wire.Quorum{Leader: c.controllerID, Committed: c.imageIndex})
+		return
+	}
 	q := &wire.Quorum{
 		Leader: c.controllerID, Term: c.node.BasicStatus().GetTerm(), Committed: c.imageIndex,
 		Changing: len(c.confState.GetVotersOutgoing()) > 0,
 	}
 	for _, m := range c.raftMembers(c.cfg.now()) {
-		member := wire.QuorumMember{Broker: wire.NoBroker, RaftID: m.ID, Match: m.Match, Silent: m.Silent}
+		// A voter that needs seconds for each entry cannot store its vote within an election timeout either.
+		silent := max(m.Silent, m.Stalled, c.quorum.progress[m.ID].Took)
+		member := wire.QuorumMember{Broker: wire.NoBroker, RaftID: m.ID, Match: m.Match, Silent: silent}
 		if b, known := c.image.BrokerByRaftID(m.ID); known {
 			member.Broker = b.ID
 		}

@@ -81,6 +81,7 @@ func (c *controller) onRole(ctx actor.Context, soft *raft.SoftState) {
 	}
 	c.leading, c.term, c.canDecide = leading, term, false
 	c.overseer.earlyHints, c.overseer.earlyBeats = nil, nil
+	c.quorum.progress = make(map[uint64]metadata.MemberProgress)
 	if leading {
 		c.logger.Info("controller leads", "term", term)
 	}
@@ -232,6 +233,9 @@ func (c *controller) applyConfChange(e *raftpb.Entry) error {
 		change = v2
 	}
 	c.confState = c.node.ApplyConfChange(change)
+	for _, changed := range change.AsV2().GetChanges() {
+		delete(c.quorum.progress, changed.GetNodeId())
+	}
 	c.storage.votersChanged = e.GetIndex()
 	c.unsavedVoterChange = e.GetIndex()
 	c.overseer.due = time.Time{} // so that the next change of the voters is proposed at once

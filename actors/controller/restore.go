@@ -18,6 +18,11 @@ func (c *controller) onWALOpened(ctx actor.Context, msg *walOpened) {
 	if c.ended {
 		return
 	}
+	if c.mayObserveWithoutLog(msg.err) {
+		c.unopened = msg.err
+		c.observeWithoutLog(ctx)
+		return
+	}
 	var err error
 	if msg.err != nil {
 		err = &metadataDiskError{msg.err}

@@ -114,7 +114,7 @@ func (c *controller) answerPoll(ctx actor.Context, p poll) {
 }
 
 // isRecords returns whether an entry has records of metadata. The other entries change the voters, or are the empty
-// ones with which a term begins.
+// ones with which a term begins, or with which the leader tests the voters.
 func isRecords(e *raftpb.Entry) bool {
 	return e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0
 }

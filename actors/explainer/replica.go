@@ -54,9 +54,12 @@ func (e *Explainer) describeDisk(s *wire.ReplicaState, id metadata.DirectoryID) 
 	dir, slow := e.Dirs[at], false
 	s.Directory = dir.Path()
 	s.Sync, slow = dir.SyncTime()
+	overdue, hangs := dir.Overdue()
 	switch {
 	case dir.Err() != nil:
 		s.Disk, s.Problem = wire.DiskOffline, wire.Errorf(wire.KafkaStorageError, "%.200v", dir.Err())
+	case hangs:
+		s.Disk, s.Problem = wire.DiskSlow, wire.Errorf(wire.KafkaStorageError, "%s", overdue.Complaint())
 	case !dir.Writable():
 		s.Disk = wire.DiskFull
 	case slow:

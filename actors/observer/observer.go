@@ -125,13 +125,13 @@ func (o *Observer) Broker(ctx context.Context, q *wire.ReportRequest) *wire.Brok
 	}
 	r.Disks = o.disks()
 	for i := range r.Disks {
-		if disk := &r.Disks[i]; disk.Err == nil {
+		if disk := &r.Disks[i]; disk.Total >= 0 {
 			disk.Growth = o.uses.add(disk, o.Sys.Now(), false)
 			disk.FileSystem = storage.FileSystemType(disk.Path)
 		}
 	}
 	for _, dir := range o.Dirs {
-		if dir.Err() == nil {
+		if _, hangs := dir.Overdue(); dir.Err() == nil && !hangs {
 			r.Strays = append(r.Strays, dir.Strays()...)
 		}
 	}
@@ -144,8 +144,10 @@ func (o *Observer) Broker(ctx context.Context, q *wire.ReportRequest) *wire.Brok
 func (o *Observer) disks() (disks []wire.Disk) {
 	sizes := o.Partitions.LogBytesByDir()
 	for _, dir := range o.Dirs {
-		disk := wire.Disk{Path: dir.Path(), Err: dir.Err(), Logs: sizes[dir]}
-		disk.Total, disk.Free = dir.Usage()
+		disk := wire.Disk{Path: dir.Path(), Err: dir.Err(), Logs: sizes[dir], Total: -1, Free: -1}
+		if _, hangs := dir.Overdue(); !hangs {
+			disk.Total, disk.Free = dir.Usage()
+		}
 		disk.Sync, _ = dir.SyncTime()
 		disks = append(disks, disk)
 	}
@@ -215,7 +217,9 @@ var errFenced = errors.New("it is fenced")
 func (o *Observer) ask(ctx context.Context, broker wire.Broker, q wire.ReportRequest) (report *wire.BrokerReport, err error) {
 	if broker.ID == o.Sys.Self {
 		q.Since = 1 // with 0, the report would also have the samples of other brokers, which this broker has already
-		report = o.Broker(ctx, &q)
+		if report, err = o.askSelf(ctx, &q); err != nil {
+			return nil, err
+		}
 	} else {
 		q.Since, report = o.brokers.newest(broker.ID), new(wire.BrokerReport)
 		asked := o.Sys.Now()
@@ -228,6 +232,18 @@ func (o *Observer) ask(ctx context.Context, broker wire.Broker, q wire.ReportReq
 	}
 	report.History, report.Others = o.brokers.add(broker.ID, report.History), nil
 	return report, nil
+}
+
+// askSelf is like Broker, but returns when ctx ends. A disk that hangs must not block the report that names this disk.
+func (o *Observer) askSelf(ctx context.Context, q *wire.ReportRequest) (*wire.BrokerReport, error) {
+	done := make(chan *wire.BrokerReport, 1)
+	o.Sys.Go(func() { done <- o.Broker(ctx, q) })
+	select {
+	case report := <-done:
+		return report, nil
+	case <-ctx.Done():
+		return nil, wire.RequestTimedOut
+	}
 }
 
 // ahead returns how far the clock of another broker is ahead of this broker's clock. It assumes that the other broker has read its

@@ -19,7 +19,7 @@ func NewForwarder(local *Partitions) *Forwarder { return &Forwarder{local} }
 // leaderElsewhere returns the leader of a partition if the leader is another broker. It returns false if this broker leads
 // the partition, or knows no leader.
 func (f *Forwarder) leaderElsewhere(topic wire.TopicID, partition int32) (system.Peer, bool) {
-	if part := f.local.Find(topic, partition); part != nil && part.view.Load() != nil {
+	if part := f.local.Find(topic, partition); part != nil && part.View() != nil {
 		return system.Peer{}, false
 	}
 	state, ok := f.local.Sys.Image.Load().Partition(topic, partition)

@@ -23,6 +23,8 @@ type Partition struct {
 	TP        wire.TopicPartition
 	admission admission
 	view      atomic.Pointer[LeaderView] // nil while this broker's replica does not lead
+	// deposed is the last leader epoch in which the topic actor has asked the replica to follow. Views of earlier epochs are invalid.
+	deposed atomic.Int64
 	// followed is the view of a follower for the consumers in its rack; nil while the replica does not follow.
 	followed atomic.Pointer[FollowerView]
 	parking  wire.Parking // fetches that wait for the high watermark
@@ -71,7 +73,22 @@ func newPartition(topic string, tp wire.TopicPartition, maxBytesInFlight int64, 
 }
 
 // View returns the view that the replica on this broker publishes while it leads, or nil.
-func (p *Partition) View() *LeaderView { return p.view.Load() }
+func (p *Partition) View() *LeaderView {
+	if view := p.view.Load(); view != nil && int64(view.LeaderEpoch) >= p.deposed.Load() {
+		return view
+	}
+	return nil
+}
+
+// depose directs producers and consumers to another leader. It does not need the replica actor, which may wait for a disk that hangs.
+func (p *Partition) depose(next wire.LeaderHint) {
+	p.admission.refuse(wire.NotLeaderOrFollower, next)
+	led := p.View() != nil
+	p.deposed.Store(int64(next.LeaderEpoch))
+	if led {
+		p.wakeAll()
+	}
+}
 
 // Followed returns the view that the replica on this broker publishes while it follows, or nil.
 func (p *Partition) Followed() *FollowerView { return p.followed.Load() }
@@ -89,7 +106,7 @@ func (p *Partition) wake(highWatermark, lastStable wire.Offset) {
 }
 
 // Leading is like View, for coordinators. It returns nil earlier than View: as soon as the topic actor asks the replica
-// actor to follow or to stop.
+// actor to stop.
 func (p *Partition) Leading() *LeaderView {
 	if p.admission.address() == nil {
 		return nil

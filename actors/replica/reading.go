@@ -37,7 +37,7 @@ func (ps *Partitions) leading(topic wire.TopicID, partition int32, believed wire
 
 // leadingView does the same as the method leading, for a partition that the caller has found already.
 func (ps *Partitions) leadingView(part *Partition, believed wire.LeaderEpoch) (*LeaderView, wire.LeaderHint, error) {
-	view := part.view.Load()
+	view := part.View()
 	if view == nil {
 		hint, err := part.admission.reason()
 		return nil, hint, err
@@ -295,7 +295,7 @@ func (ps *Partitions) ParkAt(s *wire.Spot, f *wire.Fetch, offset wire.Offset) bo
 	}
 	parking.Enter(s, offset)
 	known := wire.NoOffset
-	if view := part.view.Load(); view != nil {
+	if view := part.View(); view != nil {
 		if ps.serves(part, view) {
 			known = readableEnd(f.Isolation, view.HighWatermark, view.LastStable)
 		}

@@ -196,7 +196,7 @@ func (t *topicActor) giveRole(ctx actor.Context, s *slot) {
 	switch {
 	case s.pid == nil:
 	case !a.leads:
-		a.partition.admission.refuse(wire.NotLeaderOrFollower, wire.LeaderHint{Broker: a.leader, LeaderEpoch: a.leadership.LeaderEpoch})
+		a.partition.depose(wire.LeaderHint{Broker: a.leader, LeaderEpoch: a.leadership.LeaderEpoch})
 		ctx.Send(s.pid, &becomeFollower{leadership: a.leadership, leader: a.leader, pid: a.leaderPID()})
 	case a.awaitsTier():
 	case a.leadership.LeaderEpoch > s.earlierEpoch:

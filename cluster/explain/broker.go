@@ -36,6 +36,10 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 		report(&d, state, wire.Finding{Chain: chain, Advice: advice, Command: command})
 	}
 	switch {
+	case b.HasHungDisk() && b.Standing.Serves():
+		d.Summary = fmt.Sprintf("Broker %d has a disk that hangs.", b.ID)
+	case b.HasHungDisk():
+		d.Summary = fmt.Sprintf("Broker %d does not serve clients, because a disk hangs.", b.ID)
 	case !b.Standing.Serves():
 		d.Summary = fmt.Sprintf("Broker %d does not serve clients.", b.ID)
 		advice, command := LostBroker(b.ID, !b.NoController, b.Unremovable)

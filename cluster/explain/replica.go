@@ -45,6 +45,9 @@ func (p *Partition) disk(b *wire.ClusterBroker) (f wire.Finding, bad bool) {
 		}
 	case wire.DiskSlow:
 		f.Chain = []string{fmt.Sprintf("A write takes %s on %s.", s.Sync.Round(10*time.Millisecond), where)}
+		if s.Problem != nil {
+			f.Chain = []string{fmt.Sprintf("An operation hangs on %s: %s.", where, wire.Sentence(s.Problem))}
+		}
 		f.Advice = "Find out whether this disk begins to fail, or whether another program uses it, too."
 	case wire.DiskFine:
 		return f, false

@@ -97,7 +97,7 @@ func everyCommand() []struct {
 		{LoseTails{Broker: 1, Incarnation: 2, Replicas: tp}, err},
 		{RefuseTruncation{Broker: 1, Incarnation: 2, Replica: tp[0], LeaderEpoch: 3}, err},
 		{ReportDamage{Broker: 1, Incarnation: 2, Condition: ReplicaRefilling, Replicas: tp}, err},
-		{ReportSlowDisks{Broker: 1, Incarnation: 2, Directories: []DirectoryID{"a"}}, err},
+		{ReportSlowDisks{Broker: 1, Incarnation: 2, Directories: []DirectoryID{"a"}, Hung: []DirectoryID{"a"}}, err},
 		{CompleteRegistration{Broker: 1, Incarnation: 2, MetadataVersion: 3, Endpoints: someEndpoints()}, err},
 		{CreateInternalTopic{Name: "t"}, err},
 		{CreateACLs{ACLs: []wire.ACL{readOrders}}, errs},

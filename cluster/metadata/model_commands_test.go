@@ -82,7 +82,7 @@ func anyCommand(t *rapid.T, img *Image) Command {
 			return CompleteRegistration{Broker: id, Incarnation: b.Incarnation, MetadataVersion: LatestMetadataVersion, Endpoints: someEndpoints()}
 		}
 		if rapid.Bool().Draw(t, "slow") {
-			return ReportSlowDisks{Broker: id, Incarnation: b.Incarnation, Directories: someDirectories(t, id)}
+			return ReportSlowDisks{Broker: id, Incarnation: b.Incarnation, Directories: someDirectories(t, id), Hung: someDirectories(t, id)}
 		}
 		return FailDirectories{Broker: id, Incarnation: b.Incarnation, Directories: someDirectories(t, id)}
 	}

@@ -19,9 +19,9 @@ import (
 // of either voter would stop the metadata log. The first growth, from one voter to three, begins as soon as the learners have
 // the log. Until then, a failure of the only voter stops all changes of metadata.
 //
-// A learner replaces a voter that has been dead for deadAfter. It replaces a voter at once if the voter's broker is being
-// removed, or if the voter's raft id belongs to no broker any more. If brokers were removed from the cluster, there may be
-// more voters than the table above says. Only then are voters removed without a replacement.
+// A learner replaces a voter that has been dead, or unable to store entries, for deadAfter. It replaces a voter at once if
+// the voter's broker is being removed, or if the voter's raft id belongs to no broker any more. If brokers were removed from
+// the cluster, there may be more voters than the table above says. Only then are voters removed without a replacement.
 //
 // The voters are spread over the racks as evenly as the available brokers allow (quorum_racks.go).
 //
@@ -37,7 +37,8 @@ const keyVoters = "metadata.voters"
 const (
 	standbys       = 2                // learners that are kept to replace dead voters
 	stableAfter    = 10 * time.Second // how long a learner must normally have kept up before it becomes a voter
-	deadAfter      = 30 * time.Second // how long a voter must have been silent before it is replaced
+	deadAfter      = 30 * time.Second // how long a voter must have been silent or stalled before it is replaced
+	stalledAfter   = 10 * time.Second // a member that has stored no entry for this time is not alive
 	recently       = time.Second      // a member that responded within this time is alive
 	maxCaughtUpLag = 250              // largest distance to the commit index, in entries, of a member that has caught up
 )
@@ -48,6 +49,7 @@ type RaftMember struct {
 	Learner bool
 	Match   uint64        // index up to which its log matches that of the leader
 	Silent  time.Duration // time since its last response; 0 for the leader itself
+	Stalled time.Duration // time in which its broker has run, but it has stored no entry: see MemberProgress
 }
 
 // RaftState is the state of the raft group as the leader of the metadata log sees it.
@@ -142,7 +144,10 @@ func (g *group) keepsUp(m RaftMember) bool {
 	return g.alive(m) && caughtUp && g.fit(m.ID)
 }
 
-func (g *group) alive(m RaftMember) bool { return m.ID == g.state.Self || m.Silent < recently }
+// alive reports whether a member responds and stores entries.
+func (g *group) alive(m RaftMember) bool {
+	return (m.ID == g.state.Self || m.Silent < recently) && m.Stalled < stalledAfter
+}
 
 // leaves reports whether a member leaves permanently: its broker is being removed, or no broker has its raft id.
 func (g *group) leaves(m RaftMember) bool {
@@ -150,9 +155,10 @@ func (g *group) leaves(m RaftMember) bool {
 	return b == nil || b.Draining
 }
 
-// dead reports whether a member has to be replaced: it leaves, or its broker has been silent and fenced for deadAfter.
+// dead reports whether a member has to be replaced: it leaves, it has been stalled for deadAfter, or its broker has been
+// silent and fenced for that time.
 func (g *group) dead(m RaftMember) bool {
-	if g.leaves(m) {
+	if g.leaves(m) || m.Stalled >= deadAfter {
 		return true
 	}
 	silent := m.ID != g.state.Self && m.Silent >= deadAfter

@@ -9,6 +9,9 @@ import (
 // A broker reports the log directories whose disks are slow. A replica on a slow disk can stay in the ISR, because it still
 // catches up within replica.lag.time.max.ms. But producers with acks=all then have to wait for its fsyncs. So the replica
 // leaves the ISR if enough others are in sync. If it is the leader, another replica takes over.
+//
+// A disk with an overdue operation hangs. It counts as slow. In addition, its leaderships move even if the ISR needs the
+// replica. The next leader removes the replica from the ISR only if it lags.
 
 // ReportSlowDisks reports all log directories of a broker that have a slow disk. The broker repeats the report as long as
 // a disk is slow, since more replicas on this disk may have become leaders. The reply is an error or nil.
@@ -16,6 +19,7 @@ type ReportSlowDisks struct {
 	Broker      wire.BrokerID
 	Incarnation wire.Incarnation
 	Directories []DirectoryID
+	Hung        []DirectoryID // those of Directories whose disks hang; controllers of older versions treat them as slow
 }
 
 // Decide implements Command.
@@ -36,21 +40,41 @@ func (c ReportSlowDisks) Decide(img *Image, env Env) Decision {
 		if img, _, err = img.Apply(img.index+1, records); err != nil {
 			return refused(err)
 		}
+		b = img.broker(c.Broker)
 	}
 	// The partitions that this broker leads from a slow disk get another leader. The broker's other replicas on slow disks
 	// are followers. They stay in the ISR until their leaders propose an ISR without them.
 	var changes []PartitionChange
 	for t, p := range img.hosted(c.Broker) {
-		leaving := img.tooSlow(t, &p)
-		if p.leaderID() != c.Broker || !leaving.has(int(p.leader)) {
+		if p.leaderID() != c.Broker || !b.slow(p.dirs[p.leader]) {
 			continue
 		}
-		if r := img.rulesOf(t, env, img.availability); r.firstUsable(&p, p.isr&^leaving&^r.damaged(&p)) != noLeader {
+		r, leaving := img.rulesOf(t, env, img.availability), img.tooSlow(t, &p)
+		switch {
+		case leaving.has(int(p.leader)) && r.firstUsable(&p, p.isr&^leaving&^r.damaged(&p)) != noLeader:
 			r.leaveISR(&p, leaving)
 			changes = append(changes, r.next(&p))
+		case slices.Contains(c.Hung, b.Directories[p.dirs[p.leader]-1].ID):
+			if change, ok := img.electHealthy(t, env, &p); ok {
+				changes = append(changes, change)
+			}
 		}
 	}
 	return Decision{Records: append(records, partitionsChanged(changes)...)}
+}
+
+// electHealthy elects a replica that has all committed records, and is neither slow nor damaged. That replica can be in the ELR,
+// because a leader that cannot read its log makes all followers lag. If no such replica can lead now, the result is false.
+func (img *Image) electHealthy(t *topic, env Env, p *partition) (PartitionChange, bool) {
+	unhealthy := img.slow(p) | img.damagedOf(p)
+	r := img.rulesOf(t, env, func(p *partition, replica int) availability {
+		if unhealthy.has(replica) {
+			return unavailable
+		}
+		return img.availability(p, replica)
+	})
+	change := r.next(p)
+	return change, p.leader != noLeader && !p.unclean
 }
 
 // tooSlow returns the replicas of a partition that should leave the ISR because their disks are slow. Slow replicas leave only if
@@ -109,6 +133,7 @@ func (c *ReportSlowDisks) fields(f *codec) {
 	number(f, &c.Broker)
 	number(f, &c.Incarnation)
 	texts(f, &c.Directories)
+	texts(f, &c.Hung)
 }
 
 func (r *DisksSlow) fields(f *codec) {

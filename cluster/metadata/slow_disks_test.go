@@ -130,3 +130,42 @@ func TestReplicaOnASlowDiskStaysWhileTheOthersAreBeingRemoved(t *testing.T) {
 		t.Error("ReplicaTooSlow for the replica on the slow disk = true, want false: otherwise only one in-sync replica would be left after the reassignment")
 	}
 }
+
+func TestLeaderOnAHungDiskYieldsOnlyToAHealthyCompleteReplica(t *testing.T) {
+	for name, tc := range map[string]struct {
+		factor     int16
+		minISR     string
+		alone      bool // the leader has removed its followers from the ISR
+		othersSlow bool
+		moves      bool
+		inSync     int
+	}{
+		"two others can commit":        {factor: 3, minISR: "2", moves: true, inSync: 2},
+		"the ISR needs the replica":    {factor: 3, minISR: "3", moves: true, inSync: 3},
+		"one other replica":            {factor: 2, minISR: "1", moves: true, inSync: 2},
+		"the others are in the ELR":    {factor: 3, minISR: "2", alone: true, moves: true, inSync: 1},
+		"the others may lack records":  {factor: 3, minISR: "1", alone: true, inSync: 1},
+		"the others are on slow disks": {factor: 3, minISR: "2", othersSlow: true, inSync: 3},
+		"no other replica":             {factor: 1, minISR: "1", inSync: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			topic := c.mustCreate("t", 1, tc.factor, "min.insync.replicas", tc.minISR, "unclean.leader.election.enable", "true")
+			before, _ := c.img.Partition(topic, 0)
+			if tc.alone {
+				c.mustJoin(topic, before.Leader)
+			}
+			for _, id := range before.Replicas[1:] {
+				c.slowDisks(id, tc.othersSlow)
+			}
+			b, _ := c.img.Registration(before.Leader)
+			dir, _ := c.img.Directory(topic, 0, b.ID)
+			if err := c.do(ReportSlowDisks{Broker: b.ID, Incarnation: b.Incarnation, Directories: []DirectoryID{dir}, Hung: []DirectoryID{dir}}); err != nil {
+				t.Fatal(err)
+			}
+			if p, _ := c.img.Partition(topic, 0); p.Leader == wire.NoBroker || (p.Leader != b.ID) != tc.moves || len(p.ISR) != tc.inSync {
+				t.Errorf("partition after the disk of leader %d hung = %+v, want another leader = %t, and %d in sync", b.ID, p, tc.moves, tc.inSync)
+			}
+		})
+	}
+}

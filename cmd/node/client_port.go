@@ -95,10 +95,23 @@ func (n *Node) hasOpened() bool {
 	}
 }
 
-// serveKafka serves a Kafka client, or refuses it while the broker starts. It reports whether the client broke the
-// protocol.
+// admitClient returns false while the broker starts, or knows its metadata to be stale. Otherwise the connection is closed once the
+// metadata becomes stale, so that the client asks another broker. The caller calls release when the connection has ended.
+func (n *Node) admitClient(c net.Conn) (release func() bool, ok bool) {
+	if !n.hasOpened() {
+		return nil, false
+	}
+	fresh := n.broker.WhileFresh()
+	if fresh.Err() != nil {
+		return nil, false
+	}
+	return context.AfterFunc(fresh, func() { _ = c.Close() }), true
+}
+
+// serveKafka serves a Kafka client, unless admitClient refuses it. It reports whether the client broke the protocol.
 func (n *Node) serveKafka(c net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
-	if n.hasOpened() {
+	if release, ok := n.admitClient(c); ok {
+		defer release()
 		return n.kafka.ServeConn(c, caller, logins)
 	}
 	kafka.RejectNotReady(c)
@@ -107,7 +120,8 @@ func (n *Node) serveKafka(c net.Conn, caller wire.Caller, logins *sasl.Server) (
 
 // serveNative is like serveKafka, but for clients with Troupe's own protocol.
 func (n *Node) serveNative(c net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
-	if n.hasOpened() {
+	if release, ok := n.admitClient(c); ok {
+		defer release()
 		return n.native.ServeConn(c, caller, logins)
 	}
 	if _, err := readPreface(c, wrongPortTimeout); err != nil {

@@ -257,7 +257,7 @@ func (n *Node) keepAddresses() error {
 			for _, m := range members {
 				file.Brokers = append(file.Brokers, savedBroker{ID: m.Broker, Address: m.Address})
 			}
-			if err := writeJSON(n.opts.FS, name, file); err != nil {
+			if err := writeJSON(n.dirs[0].FS(), name, file); err != nil {
 				n.log.Warn("cannot save the addresses of the other brokers", "err", err)
 			}
 			saved = members

@@ -180,9 +180,9 @@ func (n *Node) saveStores(changed []changedStore) (err error) {
 		return fmt.Errorf("the settings of all stores have %d bytes, which is too much; put the certificates into files", bytes)
 	case len(changed) > 0:
 		n.stores.saved = true // also after an error, because the file may have been renamed before it
-		err = writeJSONWithMode(n.opts.FS, n.storesPath(), saved, 0o600)
+		err = writeJSONWithMode(n.dirs[0].FS(), n.storesPath(), saved, 0o600)
 	case n.stores.saved:
-		err = removeFile(n.opts.FS, n.storesPath())
+		err = removeFile(n.dirs[0].FS(), n.storesPath())
 	}
 	if err == nil {
 		n.stores.changed, n.stores.outdated = changed, false

@@ -283,7 +283,7 @@ func (n *Node) startActors(ctx context.Context) error {
 	n.activity.Connections = n.connections.Count
 	endWarnings := n.warnWhileWaiting(ctx, cfg.Alone)
 	broker, err := actors.Start(ctx, cfg, actors.Dependencies{
-		Dirs: n.dirs, FS: n.opts.FS, RaftID: identity.RaftID, Links: linkTable{n.links, n}, GossipKeys: n.gossipKeys,
+		Dirs: n.dirs, RaftID: identity.RaftID, Links: linkTable{n.links, n}, GossipKeys: n.gossipKeys,
 		Metrics: actors.NewMetrics(n.registry), Memory: n.memory, Clients: &n.activity,
 		Connections: func(q *wire.ListClients) *wire.ClientList { return n.connections.List(q, nil) },
 		Now:         n.opts.Now, Logger: n.log, LogLevels: n.opts.LogLevels, OpenSource: n.openMirrorSource, OpenStore: n.opts.OpenStore,

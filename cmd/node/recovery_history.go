@@ -84,7 +84,7 @@ func (n *Node) changeHistory(change func(*savedHistory)) {
 	if next == *before {
 		return
 	}
-	if err := writeJSON(n.opts.FS, filepath.Join(n.dirs[0].Path(), historyFile), next); err != nil {
+	if err := writeJSON(n.dirs[0].FS(), filepath.Join(n.dirs[0].Path(), historyFile), next); err != nil {
 		n.log.Warn("cannot save which recoveries this broker has joined or refused", "err", err)
 	}
 	n.history.saved.Store(&next)

@@ -1,0 +1,97 @@
+package storage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+// OverdueAfter is the time after which an unfinished disk operation is overdue. A disk that hangs returns no error, and
+// may hang for one file only. So a directory lists all its operations while they run (watched_fs.go).
+const OverdueAfter = 10 * time.Second
+
+// Operation is a call to the file system.
+type Operation struct {
+	Verb string // such as "sync" or "rename"
+	Name string // path of the file or directory
+}
+
+// Complaint says for operators that the operation is overdue.
+func (op Operation) Complaint() string {
+	return fmt.Sprintf("a call to %s %.300s has not returned for more than %v", op.Verb, op.Name, OverdueAfter)
+}
+
+// Overdue returns the oldest operation in the directory that has been running for OverdueAfter. It never waits for the disk.
+//
+// Operations do not read the clock. Their time counts from the first call of Overdue that sees them, so the broker calls
+// Overdue with each heartbeat. An offline directory has no overdue operation, because the broker does not use it any more.
+func (d *Dir) Overdue() (Operation, bool) {
+	op, age := d.running.oldest(d.cfg.Now())
+	return op, age >= OverdueAfter && d.Err() == nil
+}
+
+// FS returns the file system for other files in the directory, such as the metadata log. Overdue covers its operations.
+func (d *Dir) FS() FS { return d.fsys }
+
+// operations has the running operations of a directory. They are spread over several lists, so that goroutines rarely wait
+// for each other.
+type operations [16]operationList
+
+type operationList struct {
+	mu    sync.Mutex
+	slots []operationSlot
+	_     [32]byte // gives each list its own cache line
+}
+
+// operationSlot holds a running operation. A free slot is the zero value.
+type operationSlot struct {
+	Operation
+
+	seen time.Time // when oldest first saw the operation, or zero
+}
+
+// runningOperation is the place of an operation in the lists.
+type runningOperation struct {
+	list *operationList
+	slot int
+}
+
+// begin lists an operation. The caller must call end on the result.
+func (all *operations) begin(verb, name string) runningOperation {
+	l := &all[rand.IntN(len(all))]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	free := slices.IndexFunc(l.slots, func(s operationSlot) bool { return s.Verb == "" })
+	if free < 0 {
+		free, l.slots = len(l.slots), append(l.slots, operationSlot{})
+	}
+	l.slots[free].Operation = Operation{verb, name}
+	return runningOperation{l, free}
+}
+
+func (r runningOperation) end() {
+	r.list.mu.Lock()
+	defer r.list.mu.Unlock()
+	r.list.slots[r.slot] = operationSlot{}
+}
+
+// oldest returns the running operation that it has known for the longest time, and that time.
+func (all *operations) oldest(now time.Time) (op Operation, age time.Duration) {
+	for i := range all {
+		l := &all[i]
+		l.mu.Lock()
+		for j := range l.slots {
+			switch s := &l.slots[j]; {
+			case s.Verb == "":
+			case s.seen.IsZero():
+				s.seen = now
+			case now.Sub(s.seen) > age:
+				op, age = s.Operation, now.Sub(s.seen)
+			}
+		}
+		l.mu.Unlock()
+	}
+	return op, age
+}

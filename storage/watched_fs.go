@@ -1,0 +1,171 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"time"
+)
+
+// watchedFS is an FS that lists its operations while they run, for Dir.Overdue. It also has the optional methods that an open
+// directory needs. They do nothing if the FS below lacks them.
+type watchedFS struct {
+	below   FS
+	running *operations
+}
+
+func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+	defer w.running.begin("open", name).end()
+	f, err := w.below.OpenFile(name, flag, perm)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedFile{below: f, running: w.running, name: name}, nil
+}
+
+func (w watchedFS) Remove(name string) error {
+	defer w.running.begin("remove", name).end()
+	return w.below.Remove(name)
+}
+
+func (w watchedFS) RemoveAll(name string) error {
+	defer w.running.begin("remove", name).end()
+	return w.below.RemoveAll(name)
+}
+
+func (w watchedFS) Rename(from, to string) error {
+	defer w.running.begin("rename", from).end()
+	return w.below.Rename(from, to)
+}
+
+func (w watchedFS) MkdirAll(name string, perm fs.FileMode) error {
+	defer w.running.begin("create", name).end()
+	return w.below.MkdirAll(name, perm)
+}
+
+func (w watchedFS) ReadDir(name string) ([]fs.DirEntry, error) {
+	defer w.running.begin("list", name).end()
+	return w.below.ReadDir(name)
+}
+
+func (w watchedFS) Stat(name string) (fs.FileInfo, error) {
+	defer w.running.begin("stat", name).end()
+	return w.below.Stat(name)
+}
+
+func (w watchedFS) SyncDir(name string) error {
+	defer w.running.begin("sync", name).end()
+	return w.below.SyncDir(name)
+}
+
+func (w watchedFS) Lock(name string) (io.Closer, error) {
+	defer w.running.begin("lock", name).end()
+	return w.below.Lock(name)
+}
+
+func (w watchedFS) Space(name string) (total, free int64, err error) {
+	defer w.running.begin("stat", name).end()
+	return w.below.Space(name)
+}
+
+func (w watchedFS) Chmod(name string, mode fs.FileMode) error {
+	below, ok := w.below.(permissionFS)
+	if !ok {
+		return nil
+	}
+	defer w.running.begin("chmod", name).end()
+	return below.Chmod(name, mode)
+}
+
+func (w watchedFS) Disk(name string) (device uint64, size, free int64, err error) {
+	below, ok := w.below.(diskFS)
+	if !ok {
+		return 0, 0, 0, errors.ErrUnsupported
+	}
+	defer w.running.begin("stat", name).end()
+	return below.Disk(name)
+}
+
+func (w watchedFS) OpenVolume(name string) (Volume, error) {
+	below, ok := w.below.(volumeFS)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	volume, err := below.OpenVolume(name)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedVolume{Volume: volume, running: w.running, name: name}, nil
+}
+
+// watchedVolume is a Volume of a watchedFS.
+type watchedVolume struct {
+	Volume
+
+	running *operations
+	name    string
+}
+
+func (w *watchedVolume) Sync() error {
+	defer w.running.begin("sync", w.name).end()
+	return w.Volume.Sync()
+}
+
+// watchedFile is a File of a watchedFS.
+type watchedFile struct {
+	below   File
+	running *operations
+	name    string
+}
+
+func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
+	defer w.running.begin("read", w.name).end()
+	return w.below.ReadAt(p, at)
+}
+
+func (w *watchedFile) WriteAt(p []byte, at int64) (int, error) {
+	defer w.running.begin("write", w.name).end()
+	return w.below.WriteAt(p, at)
+}
+
+func (w *watchedFile) Close() error {
+	defer w.running.begin("close", w.name).end()
+	return w.below.Close()
+}
+
+func (w *watchedFile) Truncate(size int64) error {
+	defer w.running.begin("truncate", w.name).end()
+	return w.below.Truncate(size)
+}
+
+func (w *watchedFile) Sync() error {
+	defer w.running.begin("sync", w.name).end()
+	return w.below.Sync()
+}
+
+func (w *watchedFile) Size() (int64, error) {
+	defer w.running.begin("stat", w.name).end()
+	return w.below.Size()
+}
+
+func (w *watchedFile) Modified() (time.Time, error) {
+	defer w.running.begin("stat", w.name).end()
+	return w.below.Modified()
+}
+
+func (w *watchedFile) Descriptor() (uintptr, bool) { return w.below.Descriptor() }
+
+func (w *watchedFile) Preallocate(from, to, keepFree int64) {
+	if below, ok := w.below.(preallocator); ok {
+		defer w.running.begin("extend", w.name).end()
+		below.Preallocate(from, to, keepFree)
+	}
+}
+
+// WatchRead implements wire.ReadWatcher.
+func (f *openFile) WatchRead(read func(socket uintptr) bool, socket uintptr) bool {
+	if w, ok := f.File.(*watchedFile); ok {
+		defer w.running.begin("read", w.name).end()
+	}
+	return read(socket)
+}
