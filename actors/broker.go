@@ -427,7 +427,7 @@ func (b *Broker) stop(ctx context.Context) error {
 	select {
 	case <-stopped:
 	case <-ctx.Done():
-		return fmt.Errorf("stop the replicas: %w", ctx.Err())
+		return fmt.Errorf("stop the replicas: %w", context.Cause(ctx))
 	}
 	b.producerIDs.Stop()
 	b.groups.Shards().StopActor()

@@ -40,6 +40,7 @@ type Dir struct {
 	unchecked atomic.Int64  // bytes appended since the last check of the free space
 	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
 	closing   atomic.Bool
+	progress  atomic.Int64 // see Dir.Progress
 
 	lowerings      atomic.Uint64 // number of calls of noteLowering
 	savedLowerings atomic.Uint64 // value of Dir.lowerings when the last successful writeCheckpoints began
@@ -352,6 +353,10 @@ func (d *Dir) sleep(pause time.Duration) bool {
 		return false
 	}
 }
+
+// Progress returns a number that grows with each closed log and each removed file. A broker that stops has a finite amount of this
+// work, so the number tells a slow stop from one that hangs. Progress never waits for the disk.
+func (d *Dir) Progress() int64 { return d.progress.Load() }
 
 // Close closes all logs, writes the checkpoints and releases the lock. The appenders must have stopped.
 func (d *Dir) Close() error { return d.close((*Log).Close) }

@@ -258,6 +258,7 @@ func (l *Log) detach() {
 	if p := d.partitions[l.ref.name()]; p != nil && p.log == l {
 		p.update()
 		p.log = nil
+		d.progress.Add(1)
 		d.due.Or(dueStarts | dueWatermarks)
 	}
 	d.mu.Unlock()

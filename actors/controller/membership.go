@@ -102,7 +102,7 @@ func (m *Membership) HandOver(ctx context.Context) error {
 	case <-m.sys.Lost().Done():
 		return m.sys.Err()
 	case <-ctx.Done():
-		return fmt.Errorf("hand over the leaderships of broker %d: %w", m.sys.Self, ctx.Err())
+		return fmt.Errorf("hand over the leaderships of broker %d: %w", m.sys.Self, context.Cause(ctx))
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 // Limits for the start of a broker, and for its end after SIGTERM.
 const (
 	startLimit = 60 * time.Second
-	stopLimit  = 10 * time.Second
+	stopLimit  = 30 * time.Second // a broker whose stop hangs ends earlier, and names the cause
 )
 
 const module = "github.com/troupe-mq/troupe"

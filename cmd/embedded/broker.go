@@ -40,11 +40,8 @@ type phase struct {
 	err    error // set before done is closed
 }
 
-// Time limits for the start and the stop of one broker. They are long, because the machine may be busy.
-const (
-	startTimeout = time.Minute
-	stopTimeout  = 10 * time.Second
-)
+// startTimeout limits the start of one broker. It is long, because the machine may be busy.
+const startTimeout = time.Minute
 
 func newBroker(ctx context.Context, c *Cluster, id int, cfg Config) (*Broker, error) {
 	b := &Broker{cluster: c, id: id, log: cfg.Logger.With("broker", id)}
@@ -257,7 +254,7 @@ func (b *Broker) Stop() {
 
 // stop ends the running broker like SIGTERM. The caller has locked b.mu, and stop unlocks it.
 func (b *Broker) stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	n, s := b.node, &phase{cancel: cancel, done: make(chan struct{})}
 	b.node, b.stopping = nil, s
 	b.mu.Unlock()

@@ -278,7 +278,7 @@ func (n *Node) leaveCluster(ctx context.Context) error {
 	if n.gossip == nil {
 		return nil
 	}
-	ctx, cancel := half(ctx)
+	ctx, cancel := networkStep(ctx)
 	defer cancel()
 	return within(ctx, "announce by gossip that this broker stops", func() error { return n.gossip.Stop(ctx) })
 }

@@ -84,6 +84,9 @@ type Options struct {
 	ClusterPackets net.PacketConn
 	Controllers    net.Listener // the bound controller listener, if it is not the cluster port
 
+	// StopProgressed is called about once a second while Stop makes progress. Default: nothing.
+	StopProgressed func()
+
 	// Listen binds a port for clients. Tests in virtual time use it for a network in memory. Default: TCP.
 	Listen func(address string) (net.Listener, error)
 
@@ -209,16 +212,11 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 				err = cause
 			}
 			err = cmp.Or(n.left.reason(), err)
-			stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-			err = errors.Join(err, n.Stop(stopCtx))
-			cancel()
-			return nil, err
+			return nil, errors.Join(err, n.Stop(context.WithoutCancel(ctx)))
 		}
 	}
 	return n, nil
 }
-
-const stopTimeout = 10 * time.Second
 
 func (o Options) complete() Options {
 	if o.FS == nil {
@@ -241,6 +239,9 @@ func (o Options) complete() Options {
 	}
 	if o.Memory == 0 {
 		o.Memory, _ = MemoryLimit()
+	}
+	if o.StopProgressed == nil {
+		o.StopProgressed = func() {}
 	}
 	if o.Dialer == nil {
 		o.Dialer = peer.NetDialer{}

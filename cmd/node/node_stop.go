@@ -14,16 +14,22 @@ import (
 
 // Stop hands leadership over to other brokers, answers pending requests, disconnects the clients, and then closes the other
 // parts. The admin server answers until the log directories are closed. Stop returns when all parts are closed, or when ctx ends.
+// It needs no deadline: it goes on while it makes progress, and otherwise returns an error that says what hangs.
 func (n *Node) Stop(ctx context.Context) error {
 	n.stopOnce.Do(func() { n.stopErr = n.stop(ctx) })
 	return n.stopErr
 }
 
-// handOverTimeout limits the time for other brokers to take over leadership. This broker serves clients meanwhile.
-const handOverTimeout = 5 * time.Second
+const (
+	// handOverPatience limits the time in which other brokers take over no partition. This broker serves clients meanwhile.
+	handOverPatience = 5 * time.Second
+	// networkTimeout limits each step of a stop that waits for clients or other brokers. It does not depend on the partitions.
+	networkTimeout = 4 * time.Second
+	// closePatience limits the time in which no log is closed. A disk operation that hangs is overdue by then.
+	closePatience = storage.OverdueAfter + 2*progressInterval
+)
 
 func (n *Node) stop(ctx context.Context) error {
-	var errs []error
 	// If the cluster was recovered without this broker, there is no handover. A handover needs the controller to elect other
 	// leaders, and this broker has no link to the new controller.
 	if n.broker != nil && n.serving.Load() && n.left.reason() == nil {
@@ -32,7 +38,38 @@ func (n *Node) stop(ctx context.Context) error {
 	n.serving.Store(false)
 	n.stopClients(ctx)
 	n.end()
-	errs = append(errs, n.leaveCluster(ctx))
+	return errors.Join(n.leaveCluster(ctx), n.closeWhileProgressing(ctx))
+}
+
+// closeWhileProgressing calls closeParts, and cancels it if the log directories make no progress.
+func (n *Node) closeWhileProgressing(ctx context.Context) error {
+	ctx, cancel := whileProgressing(ctx, closePatience, n.storageProgress, n.opts.StopProgressed)
+	defer cancel()
+	err := n.closeParts(ctx)
+	if err == nil || !errors.Is(context.Cause(ctx), errNoProgress) {
+		return err
+	}
+	cause := context.Cause(ctx)
+	for _, d := range n.dirs {
+		if op, overdue := d.Overdue(); overdue {
+			cause = fmt.Errorf("%w: %s", cause, op.Complaint())
+		}
+	}
+	return errors.Join(fmt.Errorf("the stop has made %w", cause), err)
+}
+
+// storageProgress returns the sum of storage.Dir.Progress over all log directories.
+func (n *Node) storageProgress() (sum int64) {
+	for _, d := range n.dirs {
+		d.Overdue() // starts the clock of new operations, which the heartbeats no longer do
+		sum += d.Progress()
+	}
+	return sum
+}
+
+// closeParts stops the actors, and closes the links, the log directories and the ports.
+func (n *Node) closeParts(ctx context.Context) error {
+	var errs []error
 	if n.broker != nil {
 		errs = append(errs, n.broker.Stop(ctx))
 	}
@@ -60,8 +97,8 @@ func (n *Node) stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// half returns a context with half of the time that is left. The early steps of Stop use this context, so that enough
-// time remains to close the log directories.
+// half returns a context with half of the time that is left, if ctx has a deadline.
+// The early steps of Stop use this context, so that enough time remains to close the log directories.
 func half(ctx context.Context) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
 		return context.WithTimeout(ctx, time.Until(deadline)/2)
@@ -69,20 +106,43 @@ func half(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
+// networkStep returns the context for a step that waits for clients or other brokers.
+func networkStep(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := networkTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, limit)
+}
+
 // handOver lets other brokers take over leadership while this one still serves clients.
 func (n *Node) handOver(ctx context.Context) {
 	ctx, enough := half(ctx)
 	defer enough()
-	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	ctx, cancel := whileProgressing(ctx, handOverPatience, func() int64 { return -n.countLed() }, n.opts.StopProgressed)
 	defer cancel()
 	if err := n.broker.HandOver(ctx); err != nil && !errors.Is(err, controller.ErrRemoved) { // a removed broker has no partitions
 		n.log.Warn("stopping before other brokers have taken over all partitions", "err", err)
 	}
 }
 
+// countLed returns the number of partitions that this broker leads.
+func (n *Node) countLed() (led int64) {
+	view := n.broker.View()
+	for _, name := range view.TopicNames() {
+		topic, _ := view.Topic(name)
+		for number := range topic.Partitions {
+			if p, ok := view.Partition(topic.ID, number); ok && p.Leader == n.broker.Self() {
+				led++
+			}
+		}
+	}
+	return led
+}
+
 // disconnect closes the links and the cluster port.
 func (n *Node) disconnect(ctx context.Context) error {
-	ctx, cancel := half(ctx)
+	ctx, cancel := networkStep(ctx)
 	defer cancel()
 	var errs []error
 	if n.links != nil {
@@ -117,14 +177,13 @@ func within(ctx context.Context, what string, f func() error) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%s: %w", what, ctx.Err())
+		return fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
 }
 
-// stopClients sends the pending answers and disconnects the clients. Clients have half of the remaining time to read their
-// answers.
+// stopClients sends the pending answers and disconnects the clients. Clients have networkTimeout to read their answers.
 func (n *Node) stopClients(ctx context.Context) {
-	ctx, cancel := half(ctx)
+	ctx, cancel := networkStep(ctx)
 	defer cancel()
 	var ports []*mux
 	for _, p := range n.clients {

@@ -21,10 +21,6 @@ import (
 	"github.com/troupe-mq/troupe/cmd/node"
 )
 
-// stopTimeout limits the time that a broker takes to stop after a signal. A service manager, such as systemd, should wait at
-// least 10 s before it kills the broker.
-const stopTimeout = 9 * time.Second
-
 // brokerFlags are the flags of troupe broker that are not in settingFlags.
 type brokerFlags struct {
 	config    string
@@ -207,6 +203,7 @@ func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceM
 func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	manager.starting()
 	options := node.Options{Logger: log.logger, LogLevels: log.levels, Version: readBuildInfo().Version, Memory: memory}
+	options.StopProgressed = manager.extendTimeout
 	serves := func(node.Ready) {}
 	if cfg.ChaosTokenFile != "" {
 		var err error
@@ -231,9 +228,7 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 		log.logger.Info("stopping")
 		manager.stopping()
 	}
-	stopCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-	defer cancel()
-	if err := errors.Join(ended, broker.Stop(stopCtx)); err != nil {
+	if err := errors.Join(ended, broker.Stop(context.WithoutCancel(ctx))); err != nil {
 		return err
 	}
 	log.logger.Info("stopped")

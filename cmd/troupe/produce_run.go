@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -119,7 +120,9 @@ func (p *production) pending() (done int64, more bool) {
 	return done, p.read.Load() > done
 }
 
-// flush waits until all records are acknowledged. After an interrupt it waits for stopTimeout at most.
+const flushTimeout = 9 * time.Second
+
+// flush waits until all records are acknowledged. After an interrupt it waits for flushTimeout at most.
 func (p *production) flush(ctx context.Context) error {
 	if ctx.Err() == nil {
 		err := p.producer.Flush(ctx)
@@ -127,7 +130,7 @@ func (p *production) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 	if p.producer.Flush(short) != nil {
 		return errFlushTimeout
@@ -135,7 +138,7 @@ func (p *production) flush(ctx context.Context) error {
 	return nil
 }
 
-var errFlushTimeout = fmt.Errorf("interrupted, and the last records were not acknowledged within %v: they may or may not be in the log", stopTimeout)
+var errFlushTimeout = fmt.Errorf("interrupted, and the last records were not acknowledged within %v: they may or may not be in the log", flushTimeout)
 
 // readInput passes records from the input to the producer until the input ends.
 func (p *production) readInput(ctx context.Context) error {

@@ -28,6 +28,9 @@ func (m serviceManager) stopping() {
 	m.notify("STOPPING=1\nSTATUS=handing partitions over to other brokers")
 }
 
+// extendTimeout asks the service manager not to kill the stopping broker in the next 30 s.
+func (m serviceManager) extendTimeout() { m.notify("EXTEND_TIMEOUT_USEC=30000000") }
+
 func (m serviceManager) notify(state string) {
 	if m.socket == "" {
 		return

@@ -77,9 +77,7 @@ func (p *process) serve(cfg node.Config) error {
 	case err = <-n.Ended():
 	}
 	p.running.Store(nil)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	return errors.Join(err, n.Stop(ctx))
+	return errors.Join(err, n.Stop(context.Background()))
 }
 
 func (p *process) kill(powerless bool) {

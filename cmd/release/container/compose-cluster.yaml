@@ -7,7 +7,7 @@ x-broker: &broker
   build: .
   image: troupe
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 10m
   read_only: true
 x-cluster: &cluster
   TROUPE_CLUSTER: 0.0.0.0:7946

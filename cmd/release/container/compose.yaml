@@ -6,7 +6,7 @@ services:
     build: .
     image: troupe
     restart: unless-stopped
-    stop_grace_period: 30s
+    stop_grace_period: 10m
     read_only: true
     ports:
       - 127.0.0.1:9092:9092

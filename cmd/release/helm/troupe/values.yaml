@@ -110,7 +110,8 @@ serviceAccount:
   annotations: {}
 
 clusterDomain: cluster.local
-terminationGracePeriodSeconds: 30
+# A stop takes longer with more partitions. A broker whose stop hangs ends by itself, and does not use up this time.
+terminationGracePeriodSeconds: 600
 # default: the user 65532, or on OpenShift the user that OpenShift assigns
 podSecurityContext: {}
 podAnnotations: {}
