@@ -58,7 +58,10 @@ func (s *scenario) nextFile(pattern string) (match func(name string) bool) {
 
 // slowDown delays the syncs of a disk, or of one log on it.
 func (s *scenario) slowDown(b *virtual.Broker) (mend func()) {
-	dir := path.Join(pick(s.rng, b.Config.Data...), pick(s.rng, "", "", eventsTopic+"-0", "__cluster_metadata"))
+	dir := path.Join(pick(s.rng, b.Config.Data...), pick(s.rng, "", "", eventsTopic+"-0"))
+	if s.oneIn(4) {
+		dir = path.Join(virtual.Data, "__cluster_metadata")
+	}
 	delay, disk := pick(s.rng, 200*time.Millisecond, time.Second, 4*time.Second), b.Faults()
 	s.note("each sync takes %v in %s of %s", delay, dir, b)
 	disk.Slow(dir, delay)

@@ -187,7 +187,9 @@ func (s *scenario) checkGroups(events records) {
 // checkStandby checks that the standby gets the same records, and no offset beyond them.
 func (s *scenario) checkStandby(final records) {
 	var got records
-	s.Await("safety: the standby gets all records", func(context.Context) (err error) {
+	admin := s.Connect(s.standby.Brokers...)
+	s.Await("safety: the standby gets all records", func(ctx context.Context) error {
+		err := s.restartOutdatedCopy(ctx, admin)
 		got = s.read(s.standby.Brokers, s.lastingTopics()...)
 		for _, t := range s.lastingTopics() {
 			if t.content == history.Latest {
@@ -199,8 +201,28 @@ func (s *scenario) checkStandby(final records) {
 		return err
 	})
 	if s.Groups {
-		s.checkOffsetsWithin(s.Connect(s.standby.Brokers...), got)
+		s.checkOffsetsWithin(admin, got)
 	}
+}
+
+// restartOutdatedCopy follows the advice of a mirror that may have missed tombstones. Any other problem of a partition is an error.
+func (s *scenario) restartOutdatedCopy(ctx context.Context, admin *client.Client) error {
+	mirrors, err := admin.DescribeMirrors(ctx, client.MirrorQuery{})
+	if err != nil {
+		return err
+	}
+	for _, t := range mirrors[0].Mirrored {
+		for _, p := range t.Partitions {
+			if p.Stopped && t.Name == keysTopic && strings.Contains(p.Problem, "delete.retention.ms") {
+				s.note("restart the copy of %s", t.Name)
+				err = admin.ChangeMirror(ctx, client.MirrorChange{Name: mirrors[0].Name, Action: wire.MirrorRestart, Topics: []string{t.Name}})
+			}
+			if p.Problem != "" {
+				return errors.Join(fmt.Errorf("%s: %s", t.Name, p.Problem), err)
+			}
+		}
+	}
+	return nil
 }
 
 // hasLatestKeys returns an error unless each key has the last value that was acknowledged before a time, or a later one.
