@@ -33,7 +33,7 @@ type Dir struct {
 	opener  workQueue
 
 	truncator      *truncator
-	startingInside diskLock // locked by Log.startInside, before keeper.ticking
+	startingInside wire.DiskLock // locked by Log.startInside, before keeper.ticking
 
 	syncTimes syncTimes
 	full      atomic.Bool   // appends are refused until space is free again
@@ -62,7 +62,7 @@ type Dir struct {
 	failed       chan struct{} // closed when the directory goes offline
 	err          error         // why the directory is offline; set before the channel Dir.failed is closed
 
-	mu             diskLock
+	mu             wire.DiskLock
 	identity       Identity
 	partitions     map[partitionName]*partitionState
 	recentlyClosed map[partitionName]bool // the keeper may still work on closed logs of these names

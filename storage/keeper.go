@@ -24,7 +24,7 @@ type keeper struct {
 	reindexed []indexJob
 	removals  []removal
 
-	ticking diskLock // locked while maintain works; other goroutines lock it while they write checkpoints or replace segments
+	ticking wire.DiskLock // locked while maintain works; other goroutines lock it while they write checkpoints or replace segments
 }
 
 type snapshotJob struct {

@@ -85,19 +85,19 @@ type Log struct {
 
 	// The lock "saving" serialises the writes of the files that both the keeper and Close save. It is locked before the mutexes
 	// transacting and indexing.
-	saving diskLock
+	saving wire.DiskLock
 	// savedCompaction is the content of the file compaction-checkpoint. The lock "saving" guards it.
 	savedCompaction compactionState
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.
-	reshaping diskLock
+	reshaping wire.DiskLock
 	// The mutex transacting serialises the reading of transactions, and the loading and rebuilding of their indexes. A goroutine
 	// that also needs the mutex indexing must lock the mutex transacting first.
-	transacting diskLock
+	transacting wire.DiskLock
 	// The mutex indexing serialises the loading, writing and rebuilding of index files.
-	indexing diskLock
+	indexing wire.DiskLock
 	// The mutex naming is locked while a segment's file is renamed, and read-locked while a file is opened by its name.
-	naming diskLock
+	naming wire.DiskLock
 
 	compactAfter atomic.Int64 // earliest time of the next compaction, ms; see cleaner.go
 }

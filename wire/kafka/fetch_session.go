@@ -3,7 +3,6 @@ package kafka
 import (
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,7 +72,7 @@ type fetchSession struct {
 
 	// mu is locked during a request, except while the request waits. The client may send the next request over another
 	// connection.
-	mu    sync.Mutex
+	mu    wire.DiskLock
 	epoch int32 // epoch of the next request
 	parts map[partKey]*fetchPart
 	due   []*fetchPart
