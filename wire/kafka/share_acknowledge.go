@@ -197,9 +197,10 @@ func acknowledged(first, last int64, types []int8) wire.AcknowledgedRecords {
 }
 
 // shareLeader returns the leader of a partition if err says that this broker does not lead it. Otherwise the result names no broker.
+// A leader that is cut off must not name itself: a client would follow that for ever, and never ask for metadata.
 func (c *conn) shareLeader(tp wire.TopicPartition, err error) wire.LeaderHint {
 	if err != nil && namesLeader(wire.Code(err)) {
-		if state, known := c.server.backend.View().Partition(tp.Topic, tp.Partition); known {
+		if state, known := c.server.backend.View().Partition(tp.Topic, tp.Partition); known && state.Leader != c.server.backend.Self() {
 			return wire.LeaderHint{Broker: state.Leader, LeaderEpoch: state.LeaderEpoch}
 		}
 	}
