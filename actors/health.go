@@ -167,12 +167,15 @@ func (h *health) checkController(q *wire.Quorum) {
 	}
 }
 
-// checkReachable checks that broker b is reachable from this broker, whose id is self.
+// checkReachable checks that broker b is reachable from this broker, whose id is self, and that b reaches the others.
 func (h *health) checkReachable(b *wire.ClusterBroker, self wire.BrokerID) {
 	if b.Standing == wire.BrokerUnreachable {
 		h.Healthy, h.unreachable = false, append(h.unreachable, b.ID)
 		h.add(becauseOfBrokers, "broker %d is unreachable: it is not running, or broker %d has no connection to it", b.ID, self)
 		h.adviseRestart(becauseOfBrokers, b.ID)
+	}
+	if b.Standing != wire.BrokerFenced && b.LacksLink() { // two such brokers can neither elect each other nor replicate
+		h.limitLosses(0, "broker %d cannot reach all other brokers", b.ID)
 	}
 }
 

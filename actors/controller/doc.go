@@ -17,6 +17,7 @@
 //	supervisor.go, _repair.go            restart the controller actor, and replace a damaged metadata log
 //	positions_file.go, log_copier.go     remember how far the logs have reached, and replace a log that has gone back
 //	membership.go, heartbeats.go         the lease of this broker, and its reports of dead brokers
+//	missing_links.go                     notices that two running brokers cannot reach each other
 //	staleness.go                         notices that the image of this broker is stale
 //	disks.go, slow_disks.go              the health of the log directories, which heartbeats report
 //	balancing.go, balancer.go            repair and balance the cluster while this broker is the controller; metrics.go

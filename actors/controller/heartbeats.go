@@ -45,6 +45,7 @@ type membershipActor struct {
 	left          bool              // this broker is shutting down, and gets no leaderships until it has restarted
 	full          bool              // a disk was full at the last heartbeat, so other brokers should lead
 	slow          slowDisks
+	links         missingLinks
 	staleness     metadata.Staleness
 	completionDue time.Time // earliest time at which completeRegistration may send its next command
 	transferBegan time.Time // first attempt to transfer the leadership of the metadata log; zero if none
@@ -142,7 +143,7 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	beat := &wire.Heartbeat{
 		Sender: m.sys.Self, ID: m.id, Incarnation: m.sys.Incarnation,
 		DiskHealthy: m.disks.healthy(m.sys.Now()), ShuttingDown: m.left || m.full && !registration.Fenced,
-		Troubles: m.disks.Troubles(), Warnings: m.warnings(), Session: m.lease.Session,
+		Troubles: m.disks.Troubles(), Warnings: append(m.links.warnings(image, m.sys.Now()), m.warnings()...), Session: m.lease.Session,
 	}
 	// Applied is 0 until this broker has opened its logs. Until then, the controller keeps the broker fenced.
 	if m.recovered.Load() {

@@ -16,7 +16,21 @@ import (
 // Unreachable reports whether a broker may be dead although it is not fenced: there is no controller, and this broker
 // (Self) has no link to the other one. The result is false if the links are unknown.
 func (l *Local) Unreachable(id wire.BrokerID) bool {
-	if l.controller != wire.NoBroker || l.Linked == nil || id == l.Self {
+	return l.controller == wire.NoBroker && l.lacksLink(id)
+}
+
+// Unlinked returns the unfenced brokers to which this broker has no link, although it has a controller.
+func (l *Local) Unlinked() (ids []wire.BrokerID) {
+	for _, b := range l.Brokers() {
+		if l.controller != wire.NoBroker && l.lacksLink(b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+func (l *Local) lacksLink(id wire.BrokerID) bool {
+	if l.Linked == nil || id == l.Self {
 		return false
 	}
 	b := l.broker(id)
