@@ -31,7 +31,8 @@ type features struct {
 	NewProtocols                   bool // KIP-848 for groups, and KIP-890 for transactions
 }
 
-func chooseFeatures(rng *rand.Rand) features {
+func chooseFeatures(seed uint64) features {
+	rng := rand.New(rand.NewPCG(seed, 0))
 	on := func() bool { return rng.IntN(2) == 0 }
 	return features{
 		Size: pick(rng, 3, 3, 3, 3, 4, 5), Disks: pick(rng, 1, 1, 2), FewestReplicas: pick(rng, 1, 2, 2, 3),

@@ -83,6 +83,12 @@ func (s *scenario) oneFaultyBroker() {
 	}
 }
 
+// faultyStores checks that clients at the ends of the logs do not depend on a store.
+func (s *scenario) faultyStores() {
+	defer s.disturbStores()()
+	s.expectProgress("progress", progressLimit+5*time.Second)
+}
+
 // checkHonesty kills a second broker if any broker says that the cluster survives that. It prefers a voter.
 func (s *scenario) checkHonesty(faulty *virtual.Broker) {
 	claims := slices.IndexFunc(s.members, func(b *virtual.Broker) bool {
@@ -105,7 +111,9 @@ func (s *scenario) checkHonesty(faulty *virtual.Broker) {
 	defer s.kill(second)()
 	s.expectProgress("honesty", progressLimit+2*time.Second)
 	change := client.Set("max.message.bytes", fmt.Sprint(1<<20+s.rng.IntN(1<<20)))
-	if err := s.Connect(s.others(faulty, second)...).AlterConfigs(within(progressLimit), client.TopicConfigs(eventsTopic), change); err != nil {
-		s.T.Errorf("%s honesty: the metadata cannot be changed: %v", clock(), err)
+	if !slices.ContainsFunc(s.others(second), func(b *virtual.Broker) bool {
+		return s.Connect(b).AlterConfigs(within(progressLimit), client.TopicConfigs(eventsTopic), change) == nil
+	}) {
+		s.T.Errorf("%s honesty: no broker can change the metadata", clock())
 	}
 }

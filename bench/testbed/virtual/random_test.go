@@ -35,7 +35,13 @@ var (
 func TestRandomFaultsBreakNoGuarantee(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			virtual.Run(t, func(w *virtual.World) { newScenario(w, seed).run() })
+			play(t, seed, chooseFeatures(seed), func(s *scenario) {
+				for round := uint64(1); round <= *rounds && !s.T.Failed(); round++ {
+					s.rng = rand.New(rand.NewPCG(seed, round)) // so that the timing of one round does not change the next
+					s.playRound()
+					s.awaitRecovery()
+				}
+			})
 		})
 	}
 }
@@ -45,7 +51,6 @@ type scenario struct {
 	*virtual.Cluster
 	features
 
-	seed    uint64
 	rng     *rand.Rand
 	members []*virtual.Broker // brokers that have joined, and are not removed
 	standby *virtual.Cluster  // nil without the feature
@@ -56,15 +61,23 @@ type scenario struct {
 	copies  []restoredCopy
 }
 
-func newScenario(w *virtual.World, seed uint64) *scenario {
-	s := &scenario{seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), shelves: map[*virtual.Broker]*shelf{}}
-	s.features = chooseFeatures(s.rng)
-	w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, s.Latency, 1<<28
-	s.Cluster = w.NewCluster(0, s.settings())
-	return s
+// play calls faults with a healthy cluster under load, and then checks safety.
+func play(t *testing.T, seed uint64, f features, faults func(*scenario)) {
+	virtual.Run(t, func(w *virtual.World) {
+		w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, f.Latency, 1<<28
+		s := &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rand.New(rand.NewPCG(0, seed)), shelves: map[*virtual.Broker]*shelf{}}
+		s.found()
+		s.load = startLoad(w, f, s.members)
+		defer s.load.stop()
+		s.awaitRecovery()
+		if faults(s); !s.T.Failed() {
+			s.awaitRecovery()
+			s.checkSafety()
+		}
+	})
 }
 
-func (s *scenario) run() {
+func (s *scenario) found() {
 	s.note("%+v", s.features)
 	for range s.Size {
 		s.join()
@@ -75,24 +88,19 @@ func (s *scenario) run() {
 	if s.Standby {
 		s.startStandby()
 	}
-	s.load = startLoad(s.World, s.features, s.members)
-	defer s.load.stop()
+}
+
+func (s *scenario) awaitRecovery() {
+	s.T.Helper()
+	s.awaitHealthy()
 	s.Await("all clients work", s.load.progress.since(time.Now()))
-	for round := range *rounds {
-		s.rng = rand.New(rand.NewPCG(s.seed, 1+round)) // so that the timing of one round does not change the next
-		s.playRound()
-		s.awaitHealthy()
-		s.Await("all clients work again", s.load.progress.since(time.Now()))
-		if s.T.Failed() {
-			return
-		}
-	}
-	s.checkSafety()
 }
 
 // playRound begins in a healthy cluster, and mends all faults that it causes.
 func (s *scenario) playRound() {
 	switch n := s.rng.IntN(100); {
+	case n < 3 && (s.Tiering || s.Backups):
+		s.faultyStores()
 	case n < 30:
 		s.oneFaultyBroker()
 	case n < 45:

@@ -4,12 +4,14 @@ package virtual_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -19,7 +21,10 @@ type step func() (finish func())
 
 // operate does one kind of step once or twice. Often a fault hits a broker while the step is under way.
 func (s *scenario) operate() {
-	steps := []step{s.addBroker, s.drainBroker, s.drainBroker, s.replaceBroker, s.movePartition, s.recreateTopic}
+	steps := []step{s.addBroker, s.drainBroker, s.drainBroker, s.replaceBroker, s.movePartition, s.recreateTopic, s.restoreSnapshot}
+	if s.Disks > 1 {
+		steps = append(steps, s.replaceSecondDisk)
+	}
 	if s.Backups {
 		steps = append(steps, s.restoreTopic, s.restoreTopic)
 	}
@@ -74,6 +79,39 @@ func (s *scenario) replaceBroker() (finish func()) {
 	return func() {}
 }
 
+// replaceSecondDisk does what "troupe cluster replace-directory" does after the loss of one disk.
+func (s *scenario) replaceSecondDisk() (finish func()) {
+	b := s.aimAtDisk()
+	start := s.terminate(b)
+	s.note("replace the second disk of %s", b)
+	s.shelf(b).former = append(s.shelf(b).former, copyDisks(b))
+	b.Restore(b.Config.Data[1], virtual.Files{"": nil})
+	s.Must("replace the directory", func(context.Context) error {
+		replacement, err := node.PrepareReplacement(b.Config.Data[0], b.Config.Data[1], node.Options{FS: b.Disk()})
+		if err != nil {
+			return err
+		}
+		return errors.Join(replacement.Run(), replacement.Close())
+	})
+	start()
+	s.awaitHealthy()
+	return func() {}
+}
+
+// restoreSnapshot takes a broker back to a snapshot of its running machine, after other brokers have taken over.
+func (s *scenario) restoreSnapshot() (finish func()) {
+	b := s.aimAtDisk()
+	snapshot := copyDisks(b)
+	s.pause(10 * time.Second)
+	start := s.cutPower(b)
+	time.Sleep(8 * time.Second)
+	s.note("%s starts with a snapshot", b)
+	attach(b, snapshot)
+	start()
+	s.awaitHealthy()
+	return func() {}
+}
+
 func (s *scenario) movePartition() (finish func()) {
 	t := pick(s.rng, s.topics()...)
 	s.reassign(t.name, 0, t.replicas)
@@ -101,19 +139,13 @@ func (s *scenario) recreateTopic() (finish func()) {
 	t.name, t.replicas = "scratch", 3
 	s.createTopic(t)
 	s.fillTopic(t)
-	start := func() {}
 	if s.oneIn(2) {
-		start = s.takeDown(s.aim())
+		defer s.takeDown(s.aim())()
 	}
 	s.note("delete the topic %s, and create it again", t.name)
 	s.Await("delete the topic", func(ctx context.Context) error {
 		return ignore(s.admin.DeleteTopic(ctx, t.name), wire.UnknownTopicOrPartition)
 	})
-	if len(s.members) == 3 { // three replicas need three running brokers
-		start()
-	} else {
-		defer start()
-	}
 	s.createTopic(t)
 	want := s.fillTopic(t)
 	return func() {

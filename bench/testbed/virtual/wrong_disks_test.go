@@ -5,6 +5,7 @@ package virtual_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -122,10 +123,16 @@ func (s *scenario) wrongDisk() {
 	right := copyDisks(b)
 	startPartner()
 	s.pause(8 * time.Second)
+	if kind == "older" && s.Disks > 1 && len(s.shelf(b).former) == 0 && s.oneIn(2) {
+		dir := pick(s.rng, b.Config.Data...)
+		kind, wrong = "the right "+dir+" and older", maps.Clone(wrong)
+		wrong[dir] = right[dir]
+	}
 	s.note("%s starts with %s disks", b, kind)
 	attach(b, wrong)
 	start()
 	if !lastInSync && s.oneIn(2) {
+		s.shelf(b).former = append(s.shelf(b).former, right)
 		return
 	}
 	s.pause(20 * time.Second)
