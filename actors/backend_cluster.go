@@ -238,6 +238,9 @@ func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 	var report controller.Report
 	if known := b.reports.Load(); known != nil {
 		report = (*known)[id]
+		if _, linked := b.sys.Peers.Incarnation(id); !linked { // a broker that has ended will not recover by itself
+			report.Troubles = slices.DeleteFunc(slices.Clone(report.Troubles), wire.IsHang)
+		}
 	}
 	report.Warnings = slices.Concat(b.controller.Warnings(id), report.Warnings) // a broker with a short log sends no heartbeats
 	return report

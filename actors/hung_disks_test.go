@@ -124,6 +124,19 @@ func TestBrokerWhoseWholeDiskHangsNamesTheNextLeaderAndTheDisk(t *testing.T) {
 	})
 }
 
+func TestHealthAdvisesAStartOnceTheBrokerWithAHungDiskIsGone(t *testing.T) {
+	withFourOrders(t, 3, func(t *testing.T, cl *cluster, _ wire.TopicID) {
+		advises := func(want string) func() bool {
+			return func() bool { return strings.Contains(cl.members[1].ClusterHealth(t.Context()).Advice, want) }
+		}
+		defer cl.members[3].disk.Hold("/data").Release()
+		cl.awaitAtMost(2*noticeTime, "the advice is about the disk", advises("once the disk responds"))
+		cl.net.cut(3, 1)
+		cl.net.cut(3, 2)
+		cl.await("the advice is to start the broker", advises("start broker 3 again"))
+	})
+}
+
 func TestOnlyReplicaKeepsLeadingWhileTheMetadataLogOfItsBrokerHangs(t *testing.T) {
 	withFourOrders(t, 1, func(t *testing.T, cl *cluster, topic wire.TopicID) {
 		hung := cl.leader(topic, 0)

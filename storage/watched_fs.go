@@ -5,6 +5,8 @@ import (
 	"io"
 	"io/fs"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // watchedFS is an FS that lists its operations while they run, for Dir.Overdue. It also has the optional methods that an open
@@ -161,6 +163,8 @@ func (w *watchedFile) Preallocate(from, to, keepFree int64) {
 		below.Preallocate(from, to, keepFree)
 	}
 }
+
+var _ wire.ReadWatcher = (*openFile)(nil)
 
 // WatchRead implements wire.ReadWatcher.
 func (f *openFile) WatchRead(read func(socket uintptr) bool, socket uintptr) bool {

@@ -10,7 +10,7 @@ import (
 // of the problem in ClusterBroker.Troubles.
 func DiskAdvice(broker BrokerID, trouble string) string {
 	switch {
-	case isHang(trouble):
+	case IsHang(trouble):
 		return fmt.Sprintf("look for errors of the disk in the kernel's log on broker %d; the broker recovers by itself once the disk responds", broker)
 	case strings.Contains(trouble, " is slow: "):
 		return fmt.Sprintf("find out whether the disk of broker %d begins to fail, or whether another program uses it too", broker)
@@ -22,6 +22,7 @@ func DiskAdvice(broker BrokerID, trouble string) string {
 }
 
 // HasHungDisk reports whether the broker has reported a disk that hangs.
-func (m *ClusterBroker) HasHungDisk() bool { return slices.ContainsFunc(m.Troubles, isHang) }
+func (m *ClusterBroker) HasHungDisk() bool { return slices.ContainsFunc(m.Troubles, IsHang) }
 
-func isHang(trouble string) bool { return strings.Contains(trouble, " hangs: ") }
+// IsHang reports whether an element of ClusterBroker.Troubles is about a disk that hangs.
+func IsHang(trouble string) bool { return strings.Contains(trouble, " hangs: ") }
