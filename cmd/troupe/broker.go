@@ -213,8 +213,8 @@ func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog
 	}
 	broker, err := node.Start(ctx, cfg, options)
 	if err != nil {
-		if ctx.Err() != nil { // stopped before the start had ended
-			return nil
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // a signal has interrupted the start, which is no failure
 		}
 		return err
 	}
