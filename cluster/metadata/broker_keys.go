@@ -27,7 +27,14 @@ func ValidateBrokerConfig(key, value string) error {
 
 // LenientKeys returns the keys with an effect for which ValidateBrokerConfig accepts any value, because released versions
 // start with any value. An invalid value counts as the default. A broker reports such a value when it starts.
-func LenientKeys() []string { return []string{keyAutoRebalance, keyFollowerRate, keyDirMoveRate} }
+func LenientKeys() []string {
+	return []string{
+		keyAutoRebalance, keyFollowerRate, keyDirMoveRate, KeyTierSystem, "broker.session.timeout.ms", "sasl.server.max.receive.size",
+		"log.local.retention.bytes", "log.local.retention.ms", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
+		"remote.list.offsets.request.timeout.ms", "remote.log.manager.copier.thread.pool.size", "remote.log.manager.task.interval.ms",
+		"remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.fetch.max.bytes.per.second", "remote.log.reader.threads",
+	}
+}
 
 // LookupBrokerKey returns the broker key of that name.
 func LookupBrokerKey(name string) (*ConfigKey, bool) { return findKey(brokerKeys, name) }

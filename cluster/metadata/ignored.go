@@ -14,9 +14,10 @@ type IgnoredKeys struct {
 	// Brokers, Topics and Groups are names of keys, separated by white space. A * stands for any text.
 	Brokers, Topics, Groups string
 
-	Reason   string   // why the keys have no effect, as a clause
-	Remedy   string   // what to do about a refused value; "" if every value is harmless
-	Harmless []string // values that are accepted although the row has a remedy, in any case; a * stands for any text
+	Reason    string   // why the keys have no effect, as a clause
+	Remedy    string   // what to do about a value that is not harmless; "" if every value is harmless
+	Harmless  []string // values that are accepted although the row has a remedy, in any case; a * stands for any text
+	Tolerated bool     // whether other values get a warning instead of a refusal
 }
 
 // IgnoredKeyTable returns the decisions for all keys without effect. The caller must not change them.
@@ -31,12 +32,15 @@ func IgnoredBrokerKey(name string) (*IgnoredKeys, bool) {
 	return findIgnored(scopeBroker, name)
 }
 
-// WhyIgnored returns the reason why a key of a topic, group or broker has no effect. It returns false for a key with an
-// effect, and for an unknown key.
+// WhyIgnored returns the reason why a change of a key of a topic, group or broker has no effect. It returns false for a key with
+// an effect, and for an unknown key.
 func WhyIgnored(of wire.ConfigResourceType, name string) (reason string, ignored bool) {
 	scope, keys := scopeBroker, brokerKeys
 	switch of {
 	case wire.ConfigBroker:
+		if name == keyProviders {
+			return "a broker takes its providers only from its own configuration, when it starts", true
+		}
 	case wire.ConfigTopic:
 		scope, keys = scopeTopic, topicKeys
 	case wire.ConfigGroup:
@@ -52,8 +56,11 @@ func WhyIgnored(of wire.ConfigResourceType, name string) (reason string, ignored
 	return "", false
 }
 
-// Refuses reports whether Troupe refuses a value of one of the row's keys. Each item of a list must be harmless.
-func (r *IgnoredKeys) Refuses(value string) bool {
+// Refuses reports whether Troupe refuses a value of one of the row's keys.
+func (r *IgnoredKeys) Refuses(value string) bool { return !r.Tolerated && r.ObjectsTo(value) }
+
+// ObjectsTo reports whether a value of one of the row's keys is not harmless. Each item of a list must be harmless.
+func (r *IgnoredKeys) ObjectsTo(value string) bool {
 	if r.Remedy == "" {
 		return false
 	}
@@ -121,7 +128,7 @@ func (k *ConfigKey) applyDecision(scope string) {
 		return
 	}
 	k.Doc = "No effect: " + row.Reason + "."
-	if row.Remedy == "" {
+	if row.Remedy == "" || row.Tolerated {
 		return
 	}
 	k.validate = func(value string) error {

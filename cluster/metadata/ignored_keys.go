@@ -9,8 +9,8 @@ const (
 )
 
 // ignoredKeys has the decision for every key of Kafka that Troupe does not act on, also for keys of older versions and of
-// Confluent's brokers. A key is harmless if a cluster is as safe without it, and keeps the same records. A key that enforces
-// something, or enables a feature that Troupe lacks, is refused.
+// Confluent's brokers. A key is harmless if a cluster is as safe without it, and keeps the same records. A key that enables a
+// feature that Troupe lacks is tolerated. A key is refused only if an operator would rely on a protection that does not exist.
 //
 // A full name takes precedence over a name with *. Among names with *, the first row counts.
 var ignoredKeys = []IgnoredKeys{
@@ -142,11 +142,44 @@ var ignoredKeys = []IgnoredKeys{
 			confluent.reporters.* confluent.schema.registry.* confluent.ssl.* confluent.support.* confluent.telemetry.*`,
 	},
 
+	// Accepted with a warning, unless the value is empty or harmless.
+	{
+		Tolerated: true,
+		Reason:    noJava, Remedy: "remove it; brokers authenticate to each other with the certificates of cluster.tls.cert",
+		Brokers:  `sasl.client.callback.handler.class sasl.login.callback.handler.class sasl.login.class sasl.oauthbearer.jwt.retriever.class`,
+		Harmless: []string{ofSecurity + "*"},
+	},
+	{
+		Tolerated: true,
+		Reason:    noJava, Remedy: removeClass, Brokers: `group.share.dlq.manager.class.name group.share.persister.class.name`,
+		Harmless: []string{kafkaPackage + "server.share.dlq.DefaultShareGroupDLQManager", kafkaPackage + "server.share.persister.DefaultStatePersister"},
+	},
+	{
+		Tolerated: true,
+		Reason:    noJava, Remedy: removeClass, Brokers: `group.share.assignors group.streams.assignors`, Groups: `streams.assignor.name`,
+		Harmless: []string{"simple", "sticky", kafkaPackage + "coordinator.group.*"},
+	},
+	{
+		Tolerated: true,
+		Reason:    "Troupe does not place standby tasks by tags", Remedy: "remove it, and use group.protocol=classic in applications that need this",
+		Brokers: `group.streams.rack.aware.assignment.tags`, Groups: `streams.rack.aware.assignment.tags`,
+	},
+	{
+		Tolerated: true,
+		Reason:    "Troupe has no delegation tokens", Remedy: "remove it, and let the clients log in with SCRAM or OAUTHBEARER",
+		Brokers: `delegation.token.master.key delegation.token.secret.key`,
+	},
+	{
+		Tolerated: true,
+		Reason:    "Troupe has no two-phase commit with other systems", Remedy: "remove it",
+		Brokers: `transaction.two.phase.commit.enable`, Harmless: []string{"false"},
+	},
+	{Tolerated: true, Reason: noJava, Remedy: removeClass, Brokers: `group.streams.topology.description.plugin.class`},
+
 	// Refused, unless the value is empty or harmless.
 	{
 		Reason: noJava, Remedy: removeClass,
-		Brokers: `alter.config.policy.class.name client.quota.callback.class create.topic.policy.class.name
-			group.streams.topology.description.plugin.class security.providers`,
+		Brokers: `alter.config.policy.class.name client.quota.callback.class create.topic.policy.class.name security.providers`,
 	},
 	{
 		Reason: noJava, Remedy: "remove it, and set ssl.principal.mapping.rules to derive users from certificates",
@@ -166,11 +199,6 @@ var ignoredKeys = []IgnoredKeys{
 		Harmless: []string{ofSecurity + "oauthbearer.DefaultJwtValidator", ofSecurity + "oauthbearer.BrokerJwtValidator"},
 	},
 	{
-		Reason: noJava, Remedy: "remove it; brokers authenticate to each other with the certificates of cluster.tls.cert",
-		Brokers:  `sasl.client.callback.handler.class sasl.login.callback.handler.class sasl.login.class sasl.oauthbearer.jwt.retriever.class`,
-		Harmless: []string{ofSecurity + "*"},
-	},
-	{
 		Reason: noJava, Remedy: removeClass, Brokers: `ssl.engine.factory.class`,
 		Harmless: []string{ofSecurity + "ssl.DefaultSslEngineFactory", ofSecurity + "ssl.CommonNameLoggingSslEngineFactory"},
 	},
@@ -178,22 +206,6 @@ var ignoredKeys = []IgnoredKeys{
 		Reason: "Troupe has only Go's implementation of TLS", Remedy: "remove it",
 		Brokers:  `ssl.keymanager.algorithm ssl.provider ssl.trustmanager.algorithm`,
 		Harmless: []string{"PKIX", "SunX509", "NewSunX509", "IbmPKIX", "IbmX509", "SunJSSE"},
-	},
-	{
-		Reason: noJava, Remedy: removeClass, Brokers: `group.share.dlq.manager.class.name group.share.persister.class.name`,
-		Harmless: []string{kafkaPackage + "server.share.dlq.DefaultShareGroupDLQManager", kafkaPackage + "server.share.persister.DefaultStatePersister"},
-	},
-	{
-		Reason: noJava, Remedy: removeClass, Brokers: `group.share.assignors group.streams.assignors`, Groups: `streams.assignor.name`,
-		Harmless: []string{"simple", "sticky", kafkaPackage + "coordinator.group.*"},
-	},
-	{
-		Reason: "Troupe does not place standby tasks by tags", Remedy: "remove it, and use group.protocol=classic in applications that need this",
-		Brokers: `group.streams.rack.aware.assignment.tags`, Groups: `streams.rack.aware.assignment.tags`,
-	},
-	{
-		Reason: "Troupe has no delegation tokens", Remedy: "remove it, and let the clients log in with SCRAM or OAUTHBEARER",
-		Brokers: `delegation.token.master.key delegation.token.secret.key`,
 	},
 	{
 		Reason: "Troupe always compacts the topics with cleanup.policy=compact", Remedy: "remove it, and change cleanup.policy of such topics instead",
@@ -207,10 +219,6 @@ var ignoredKeys = []IgnoredKeys{
 	{
 		Reason: "Troupe keeps quotas only in the cluster", Remedy: `remove it, and use "troupe quota set"`,
 		Brokers: `quota.consumer.default quota.producer.default`, Harmless: []string{maxLong},
-	},
-	{
-		Reason: "Troupe has no two-phase commit with other systems", Remedy: "remove it",
-		Brokers: `transaction.two.phase.commit.enable`, Harmless: []string{"false"},
 	},
 	{
 		Reason: "Troupe cannot take over the metadata in ZooKeeper", Remedy: "remove it, and copy the topics with a mirror or MirrorMaker",

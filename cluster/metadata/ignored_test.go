@@ -39,12 +39,12 @@ func TestDecisionsNameOnlyKeysThatExist(t *testing.T) {
 }
 
 // A class in a key means that Kafka runs other code, so a * in a harmless row must not cover such a key by accident.
-func TestForeignClassesAreRefused(t *testing.T) {
+func TestForeignClassesAreNotHarmless(t *testing.T) {
 	for _, k := range brokerKeys {
 		ofClass := k.Type == wire.TypeClass || strings.HasSuffix(k.Name, ".class.name")
 		unused := strings.HasPrefix(k.Name, "remote.log.") // remote.storage.url replaces these plugins
-		if row, ignored := IgnoredBrokerKey(k.Name); ignored && ofClass && !unused && !row.Refuses("com.example.Plugin") {
-			t.Errorf("%s=com.example.Plugin is accepted, want it refused", k.Name)
+		if row, ignored := IgnoredBrokerKey(k.Name); ignored && ofClass && !unused && !row.ObjectsTo("com.example.Plugin") {
+			t.Errorf("%s=com.example.Plugin is harmless, want a warning or a refusal", k.Name)
 		}
 	}
 }
@@ -62,9 +62,9 @@ func TestClientsCannotSetRefusedValues(t *testing.T) {
 		{allBrokers, "principal.builder.class", "com.example.Builder", wire.InvalidConfig},
 		{allBrokers, "principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", wire.None},
 		{allBrokers, "num.io.threads", "16", wire.None},
-		{allBrokers, "config.providers", "env", wire.InvalidRequest},
-		{group, "streams.rack.aware.assignment.tags", "zone", wire.InvalidConfig},
-		{group, "streams.assignor.name", "mine", wire.InvalidConfig},
+		{allBrokers, "config.providers", "env", wire.None},
+		{group, "streams.rack.aware.assignment.tags", "zone", wire.None},
+		{group, "streams.assignor.name", "mine", wire.None},
 		{group, "streams.assignor.name", "sticky", wire.None},
 	} {
 		err := c.alter(tc.res, false, set(tc.key, tc.value))

@@ -72,7 +72,7 @@ func withKafkaKeys(scope string, keys []ConfigKey) []ConfigKey {
 			keys[at].validate = oneOfAlternatives(keys[at].Type, k.valid)
 		case at >= 0:
 		case ofStart:
-			keys = append(keys, ConfigKey{Name: k.name, Type: k.typ, Unset: true, Doc: doc})
+			keys = append(keys, ConfigKey{Name: k.name, Type: k.typ, Unset: true, Update: k.update, Doc: doc})
 		default:
 			keys = append(keys, k.withoutEffect())
 		}
@@ -85,9 +85,11 @@ func withKafkaKeys(scope string, keys []ConfigKey) []ConfigKey {
 	return keys
 }
 
+const keyProviders = "config.providers"
+
 // startKeys has the documentation of Kafka's broker keys that only cmd/node reads, when the broker starts.
 var startKeys = map[string]string{
-	"config.providers": "The names of providers for references such as ${env:NAME} in the broker's own settings. " +
+	keyProviders: "The names of providers for references such as ${env:NAME} in the broker's own settings. A change at run time has no effect. " +
 		"config.providers.NAME.class is Kafka's EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider.",
 	"controller.quorum.voters": "Kafka's controllers, as id@host:port. If cluster.join is not set, a new broker joins these addresses. " +
 		"The list does not decide which brokers vote.",

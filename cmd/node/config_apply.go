@@ -22,6 +22,7 @@ type reader struct {
 // newConfig checks all settings and puts them into a Config.
 func newConfig(settings map[string]Setting, r reader) (Config, error) {
 	config := DefaultConfig()
+	settings, config.Objections = dropInvalidLenient(settings)
 	var problems []error
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		setting := settings[key]

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -80,6 +81,24 @@ func checkKey(key, value string) (keyUse, string, error) {
 		return keyNoEffect, value, nil
 	}
 	return keyInForce, value, nil
+}
+
+// dropInvalidLenient returns the settings without the invalid values of metadata.LenientKeys, and an objection to each such value.
+func dropInvalidLenient(settings map[string]Setting) (kept map[string]Setting, objections []Objection) {
+	kept = maps.Clone(settings)
+	for _, key := range metadata.LenientKeys() {
+		setting, given := settings[key]
+		_, value, err := checkKey(key, setting.Value)
+		if !given || err != nil {
+			continue // Config.apply returns the error
+		}
+		known, _ := metadata.LookupBrokerKey(key)
+		if err := known.Validate(value); err != nil {
+			delete(kept, key)
+			objections = append(objections, Objection{Key: key, Problem: wire.Sentence(err), Remedy: "correct the value; until then, the default applies"})
+		}
+	}
+	return kept, objections
 }
 
 // looksLikeKey guesses whether an unknown key is the name of a setting. An operator may have written a password or a private

@@ -105,10 +105,11 @@ func (l *loader) resolve(settings map[string]Setting, key string, providers map[
 }
 
 // newProvider returns the provider whose settings begin with a prefix. If these settings are not valid, the provider
-// resolves nothing.
+// resolves nothing, so that each reference to it is refused.
 func (l *loader) newProvider(prefix string, own map[string]string) provider {
-	refuse := func(key, problem, remedy string) provider {
-		l.refuse(key, problem, remedy)
+	invalid := func(key, problem, remedy string) provider {
+		ofLimit := key != prefix+"class"
+		l.objections = append(l.objections, Objection{Key: key, Problem: problem, Remedy: remedy, Refusal: ofLimit})
 		return func(string, string) (string, error) { return "", errors.New(key + " is not valid") }
 	}
 	limitKey, build := prefix+"param.allowed.paths", fileProvider
@@ -119,17 +120,17 @@ func (l *loader) newProvider(prefix string, own map[string]string) provider {
 	case providerPackage + "EnvVarConfigProvider":
 		limitKey, build = prefix+"param.allowlist.pattern", l.variableProvider
 	default:
-		return refuse(prefix+"class", fmt.Sprintf("Troupe cannot run Java classes, and has no provider %q", class),
+		return invalid(prefix+"class", fmt.Sprintf("Troupe cannot run Java classes, and has no provider %q", class),
 			"write "+providerPackage+"EnvVarConfigProvider, or FileConfigProvider or DirectoryConfigProvider of that package")
 	}
 	for _, key := range slices.Sorted(maps.Keys(own)) {
 		if strings.HasPrefix(key, prefix) && key != prefix+"class" && key != limitKey {
-			return refuse(key, "the provider has no such parameter", "remove it, or write "+limitKey)
+			return invalid(key, "the provider has no such parameter", "remove it, or write "+limitKey)
 		}
 	}
 	p, err := build(own[limitKey])
 	if err != nil {
-		return refuse(limitKey, err.Error(), "correct the value")
+		return invalid(limitKey, err.Error(), "correct the value")
 	}
 	return p
 }

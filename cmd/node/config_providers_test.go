@@ -65,7 +65,7 @@ func TestProvidersRefuseByName(t *testing.T) {
 		{"${env:ZONE}\nconfig.providers.env.param.allowlist.pattern=ZO", keyRack, "allowlist.pattern"},
 		{"${env:ZONE}\nconfig.providers.env.param.allowlist.pattern=(", "config.providers.env.param.allowlist.pattern", "regexp"},
 		{"${env:ZONE}\nconfig.providers.env.param.allowlist=X", "config.providers.env.param.allowlist", "no such parameter"},
-		{"${env:ZONE}\nconfig.providers.env.class=io.example.Vault", "config.providers.env.class", "io.example.Vault"},
+		{"${env:ZONE}\nconfig.providers.env.class=io.example.Vault", keyRack, "config.providers.env.class is not valid"},
 	} {
 		config, err := withProviders(t, "broker.rack="+c.settings)
 		if err != nil || !strings.HasPrefix(config.Static[keyRack], "${") {
@@ -73,6 +73,8 @@ func TestProvidersRefuseByName(t *testing.T) {
 		}
 		wantObjection(t, config, c.key, "refusal", c.want)
 	}
+	unused, _ := withProviders(t, "config.providers.env.class=io.example.Vault")
+	wantObjection(t, unused, "config.providers.env.class", "warning", "io.example.Vault")
 	if _, err := withProviders(t, "num.partitions=${env:UNSET}"); err == nil || !strings.Contains(err.Error(), "the variable is not set") {
 		t.Errorf("error for a number without a value = %v, want one with the cause", err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/console"
 )
 
-// A setting has Kafka's effect, or is harmless without it, or is refused with its name. This file finds the settings of the
+// A setting has Kafka's effect, or is harmless without it, or gets a warning or a refusal. This file finds the settings of the
 // third kind. The decisions for Kafka's keys are in a table of package metadata. No objection contains a value that may
 // be a secret.
 
@@ -48,8 +48,8 @@ func (c *Config) objectToKeys(settings map[string]Setting, names listenerNames) 
 // a listener.
 func objectToKey(key, general, value string) []Objection {
 	if row, ignored := metadata.IgnoredBrokerKey(general); ignored {
-		if row.Refuses(value) {
-			return []Objection{{Key: key, Problem: row.Reason, Remedy: row.Remedy, Refusal: true}}
+		if row.ObjectsTo(value) {
+			return []Objection{{Key: key, Problem: row.Reason, Remedy: row.Remedy, Refusal: !row.Tolerated}}
 		}
 		return nil
 	}

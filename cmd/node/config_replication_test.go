@@ -1,18 +1,22 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/metadata"
+)
 
 func TestLoadConfigObjectsToSettingsOfReplication(t *testing.T) {
 	for _, c := range []struct {
-		key, value       string
-		objects, refusal bool
+		key, value string
+		objects    bool
 	}{
-		{"message.max.bytes", "104857600", true, false},
-		{"message.max.bytes", "62914560", false, false},
-		{"auto.leader.rebalance.enable", "false", false, false},
-		{"auto.leader.rebalance.enable", "no", true, true},
-		{"follower.replication.throttled.rate", "10MB", false, false},
-		{"follower.replication.throttled.rate", "-1", true, true},
+		{"message.max.bytes", "104857600", true},
+		{"message.max.bytes", "62914560", false},
+		{"auto.leader.rebalance.enable", "false", false},
+		{"auto.leader.rebalance.enable", "no", true},
+		{"follower.replication.throttled.rate", "10MB", false},
+		{"follower.replication.throttled.rate", "-1", true},
 	} {
 		config, err := loadFlags(c.key + "=" + c.value)
 		if err != nil {
@@ -25,8 +29,18 @@ func TestLoadConfigObjectsToSettingsOfReplication(t *testing.T) {
 				objects, refusal = true, o.Refusal
 			}
 		}
-		if objects != c.objects || refusal != c.refusal {
-			t.Errorf("objections to %s=%s = %+v, want an objection: %t, a refusal: %t", c.key, c.value, config.Objections, c.objects, c.refusal)
+		if objects != c.objects || refusal {
+			t.Errorf("objections to %s=%s = %+v, want an objection: %t, and no refusal", c.key, c.value, config.Objections, c.objects)
 		}
+	}
+}
+
+func TestInvalidValueOfLenientKeyIsReportedAndNotUsed(t *testing.T) {
+	for _, key := range metadata.LenientKeys() {
+		config, err := loadFlags(key + "=text")
+		if value, kept := config.Static[key]; err != nil || kept {
+			t.Errorf("LoadConfig with %s=text has the value %q and the error %v, want neither", key, value, err)
+		}
+		wantObjection(t, config, key, "warning", "the default applies")
 	}
 }

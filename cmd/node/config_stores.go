@@ -65,7 +65,7 @@ func (c *Config) readTierSwitch(settings map[string]Setting) error {
 	case on == "true":
 		c.Objections = append(c.Objections, Objection{
 			Key: metadata.KeyTierSystem, Problem: "tiered storage has no store, since Troupe does not use Kafka's plugins",
-			Remedy: "set " + metadata.KeyTierURL + " to s3://BUCKET/PREFIX or file:///DIRECTORY", Refusal: true,
+			Remedy: "set " + metadata.KeyTierURL + " to s3://BUCKET/PREFIX or file:///DIRECTORY",
 		})
 	}
 	return nil

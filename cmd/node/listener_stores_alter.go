@@ -26,10 +26,11 @@ func (b clientBackend) isSelf(r wire.ConfigResource) bool {
 }
 
 // isOfListener reports whether the broker itself decides about a change of a broker's setting. The controller removes the
-// general keys, because older versions have stored some of them.
+// general keys, because older versions have stored some of them. It also decides about the general keys without effect.
 func isOfListener(c wire.ConfigChange) bool {
 	general := strings.HasPrefix(c.Name, "ssl.") || strings.HasPrefix(c.Name, "sasl.")
-	return strings.HasPrefix(c.Name, overridePrefix) || general && c.Op != wire.OpDelete
+	_, ignored := metadata.IgnoredBrokerKey(c.Name)
+	return strings.HasPrefix(c.Name, overridePrefix) || general && !ignored && c.Op != wire.OpDelete
 }
 
 // AlterConfigs changes configurations, and returns an error or nil for each resource.

@@ -295,7 +295,7 @@ func TestRefusedChangeOfListenerChangesNothing(t *testing.T) {
 		{[]string{good, "listener.name.ssl.plain.sasl.jaas.config=s3cret"}, "sasl.jaas.config cannot be changed"},
 		{[]string{good, "listener.name.ssl.ssl.keystore.locaton=x"}, "ssl.keystore.locaton cannot be changed"},
 		{[]string{good, "listener.name.plaintext.ssl.keystore.location=x"}, "listener.name.plaintext.ssl.keystore.location has no effect"},
-		{[]string{good, "ssl.keystore.type=PEM"}, "write listener.name.NAME.ssl.keystore.type"},
+		{[]string{good, "ssl.keystore.location=x"}, "write listener.name.NAME.ssl.keystore.location"},
 		{[]string{good, "log.cleaner.backoff.ms=never"}, "log.cleaner.backoff.ms"},
 	} {
 		err := b.alter(c.changes...)

@@ -122,7 +122,9 @@ func ignoredList(t *testing.T, names func(*metadata.IgnoredKeys) string) string 
 			continue
 		}
 		decision := "Harmless: "
-		if row.Remedy != "" {
+		if row.Tolerated {
+			decision = "A warning: "
+		} else if row.Remedy != "" {
 			decision = "**Refused**: "
 		}
 		item := "- " + decision + asDescription(t, keys[0], row.Reason+".") + " " + asCode(", ", keys...)
@@ -133,7 +135,7 @@ func ignoredList(t *testing.T, names func(*metadata.IgnoredKeys) string) string 
 					short[i] = value[strings.LastIndex(value, ".")+1:] // a class without its package
 				}
 			}
-			item += ". Accepted: " + asCode(", ", slices.Compact(short)...)
+			item += ". Harmless: " + asCode(", ", slices.Compact(short)...)
 		}
 		list.WriteString(wrapLines(item, "  "))
 	}
