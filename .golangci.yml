@@ -2,6 +2,9 @@
 # linter and gives a reason.
 version: "2"
 
+run:
+  build-tags: [synctests] # for the tests of bench/testbed/virtual
+
 linters:
   default: none
   enable:

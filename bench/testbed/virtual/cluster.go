@@ -37,7 +37,8 @@ func (c *Cluster) Add() *Broker {
 	b := &Broker{ID: int32(len(c.Brokers) + 1), Config: node.DefaultConfig(), world: c.World, disk: crashfs.New()}
 	b.Host = fmt.Sprintf("127.0.%d.%d", c.number, b.ID)
 	b.Config.Listeners, b.Config.Cluster, b.Config.Admin = node.ListenAt(b.Host+":9092"), b.Host+":7946", node.AdminOff
-	b.Config.Data, b.Config.Static = []string{Data}, maps.Clone(c.settings)
+	b.Config.Data, b.Config.Static = []string{Data}, map[string]string{}
+	maps.Copy(b.Config.Static, c.settings)
 	if len(c.Brokers) > 0 {
 		b.Config.Join = []string{c.Brokers[0].Config.Cluster}
 	}
