@@ -57,5 +57,6 @@ jobs:
           include-hidden-files: true
           path: |
             .ci/cache/*.log
+            /tmp/troupe-virtual-*.log
             **/testdata/fuzz
             **/testdata/rapid

@@ -78,6 +78,7 @@ func (s *scenario) oneFaultyBroker() {
 	victim := s.aim()
 	defer s.strike(victim)()
 	s.expectProgress("progress", progressLimit+time.Duration(pick(s.rng, 5, 5, 25))*time.Second)
+	s.checkNoOutdatedEnd(victim)
 	if !s.T.Failed() {
 		s.checkHonesty(victim)
 	}

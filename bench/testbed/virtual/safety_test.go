@@ -13,7 +13,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/troupe-mq/troupe/bench/history"
+	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -62,6 +66,27 @@ func (s *scenario) expect(what string, err error) {
 	s.T.Helper()
 	if err != nil {
 		s.T.Errorf("%s safety: %s: %v", clock(), what, err)
+	}
+}
+
+// checkNoOutdatedEnd checks that a broker does not answer as the leader of a partition that has gone on without it.
+func (s *scenario) checkNoOutdatedEnd(b *virtual.Broker) {
+	c := s.load.newClient(kgo.SeedBrokers(b.Config.Listeners[0].Address))
+	defer c.Close()
+	before := s.load.now() - 4*time.Second // a leader that is cut off may answer for so long
+	acknowledged := s.load.acknowledged(eventsTopic, func(send history.Send) bool { return send.Done < before })
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: eventsTopic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+		{Partition: 0, CurrentLeaderEpoch: -1, Timestamp: wire.LatestTimestamp}, {Partition: 1, CurrentLeaderEpoch: -1, Timestamp: wire.LatestTimestamp},
+	}}}
+	answer, err := request.RequestWith(within(time.Second), c.SeedBrokers()[0])
+	if err != nil {
+		return
+	}
+	for _, p := range answer.Topics[0].Partitions {
+		if _, ok := acknowledged[position{history.Place{Topic: eventsTopic, Partition: p.Partition}, p.Offset}]; ok && p.ErrorCode == 0 {
+			s.expect("end of a log", fmt.Errorf("%s says that partition %d ends at offset %d, which has an acknowledged record", b, p.Partition, p.Offset))
+		}
 	}
 }
 
