@@ -205,7 +205,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	for _, step := range []func(context.Context) error{
 		n.emptyRemovedDirectories, n.applyQuorum, n.checkObjections, n.listen, n.findOpenPorts, n.openDirectories, n.saveQuorumUse,
 		n.markImage, n.checkRecovery, n.finishYielding, n.startConsole, n.openClusterPort, n.openClientPorts, n.joinCluster, n.checkCopy,
-		n.connect, n.startActors, n.writeRejoinMarker, n.createFirstTopics, n.serveClients,
+		n.connect, n.startActors, n.writeRejoinMarker, n.recordRegistration, n.createFirstTopics, n.serveClients,
 	} {
 		if err := step(ctx); err != nil {
 			if cause := context.Cause(ctx); errors.As(cause, new(*copyError)) {

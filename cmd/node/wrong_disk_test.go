@@ -150,6 +150,23 @@ func TestStartWithOneWrongDiskOfTwoLosesNoRecords(t *testing.T) {
 	}
 }
 
+func TestRightDiskIsAcceptedAfterManyStartsThatNeverRegistered(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
+		s := newDiskSwap(c, []string{virtual.Data})
+		heal := c.Network.Cut(s.victim.Host, virtual.AnyHost)
+		for range 70 { // more than a directory lists
+			s.victim.Start(nil)
+			time.Sleep(time.Second)
+			s.victim.Kill()
+		}
+		heal()
+		s.victim.Start(nil)
+		s.expectAllRecords()
+	})
+}
+
 func TestOperatorEndsWaitForRightDisk(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
