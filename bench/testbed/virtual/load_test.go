@@ -35,7 +35,8 @@ type load struct {
 	writers, readers         sync.WaitGroup
 
 	mu          sync.Mutex
-	addresses   []string
+	addresses []string // of the present brokers
+	turn int // selects one of the addresses
 	hurryUntil  time.Time
 	asleepUntil time.Time
 	consumed    map[string]records       // by group
@@ -133,17 +134,21 @@ func (l *load) unlessAsleep(pause time.Duration) time.Duration {
 	return max(pause, time.Until(l.asleepUntil))
 }
 
+// bootstrap is a name for all present brokers, as in DNS. So a client finds the cluster after the brokers that it knew are gone.
+const bootstrap = "bootstrap:9092"
+
 func (l *load) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	time.Sleep(l.unlessAsleep(0))
+	if address == bootstrap {
+		l.locked(func() { address, l.turn = l.addresses[l.turn%len(l.addresses)], l.turn+1 })
+	}
 	return l.Dial(ctx, network, address)
 }
 
 // options returns the options of a client of franz-go. Its time-outs are short, so that progressLimit needs no allowance for them.
 func (l *load) options(further ...kgo.Opt) []kgo.Opt {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(l.addresses...), kgo.Dialer(l.dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(500 * time.Millisecond),
+		kgo.SeedBrokers(bootstrap), kgo.Dialer(l.dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(500 * time.Millisecond),
 		kgo.RequestTimeoutOverhead(3 * time.Second), kgo.ProduceRequestTimeout(3 * time.Second), kgo.FetchMaxWait(2 * time.Second),
 		kgo.RetryBackoffFn(func(tries int) time.Duration {
 			return l.unlessAsleep(time.Duration(min(tries, 5)) * 200 * time.Millisecond)
@@ -248,7 +253,7 @@ func (l *load) startEraser() {
 }
 
 func (l *load) startBackups() {
-	admin, err := client.NewWith(client.Config{Addrs: l.addresses, Dial: l.dial})
+	admin, err := client.NewWith(client.Config{Addrs: []string{bootstrap}, Dial: l.dial})
 	if err != nil {
 		l.T.Fatal(err)
 	}

@@ -56,7 +56,7 @@ func (s *scenario) drainBroker() (finish func()) {
 	if len(s.members) == 3 {
 		s.addBroker()
 	}
-	b := s.aim(s.Brokers[1]) // long-lived clients and the mirror keep one of their first addresses
+	b := s.aim(s.Brokers[1]) // the operator's client and the mirror keep one of their first addresses
 	s.note("drain %s", b)
 	remove := func(ctx context.Context) error {
 		removal, err := s.admin.RemoveBroker(ctx, b.ID)
