@@ -1,8 +1,12 @@
 package storage_test
 
 import (
+	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,6 +71,49 @@ func TestEveryKindOfOperationIsOverdueUntilItReturns(t *testing.T) {
 			gate.Release()
 			expect("after the call has returned", false)
 		})
+	}
+}
+
+func TestLongRemovalIsNotOverdueWhileItMakesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := crashfs.New()
+		dir, _ := openWatched(t, slowRemovals{disk})
+		for i := range int(2 * storage.OverdueAfter / diskLatency) {
+			if err := disk.MkdirAll(fmt.Sprint("/data/large-delete/", i), 0o755); err != nil {
+				t.Fatal(err)
+			}
+		}
+		removed := make(chan error, 1)
+		go func() { removed <- dir.FS().RemoveAll("/data/large-delete") }()
+		for ; len(removed) == 0 && !t.Failed(); time.Sleep(time.Second) {
+			if op, overdue := dir.Overdue(); overdue {
+				t.Errorf("overdue operation during the removal = %v, want none", op)
+			}
+		}
+		if err := <-removed; err != nil {
+			t.Fatal(err)
+		}
+		if _, err := disk.Stat("/data/large-delete"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("Stat after the removal = %v, want %v", err, fs.ErrNotExist)
+		}
+	})
+}
+
+func TestRemovalFollowsNoSymbolicLink(t *testing.T) {
+	cfg := storage.DefaultDirConfig()
+	cfg.Now = time.Now
+	dir, err := storage.OpenDir(storage.OSFS{}, t.TempDir(), cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = dir.Close() })
+	kept, deleted := filepath.Join(t.TempDir(), "kept"), filepath.Join(dir.Path(), "deleted")
+	err = errors.Join(os.WriteFile(kept, nil, 0o600), os.Mkdir(deleted, 0o700), os.Symlink(filepath.Dir(kept), filepath.Join(deleted, "link")))
+	if err = errors.Join(err, dir.FS().RemoveAll(deleted)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(kept); err != nil {
+		t.Errorf("Stat of the file behind the link = %v, want no error", err)
 	}
 }
 

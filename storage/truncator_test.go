@@ -2,6 +2,7 @@ package storage_test
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -17,10 +18,20 @@ import (
 // diskLatency is the duration of a sync or a removal on an ordinary spinning disk.
 const diskLatency = 20 * time.Millisecond
 
+// slowRemovals needs diskLatency to remove each file of a deleted log.
 type slowRemovals struct{ storage.FS }
 
+func (f slowRemovals) Remove(name string) error {
+	err := f.FS.Remove(name)
+	if err == nil && strings.Contains(name, "-delete") {
+		<-time.After(diskLatency)
+	}
+	return err
+}
+
 func (f slowRemovals) RemoveAll(name string) error {
-	<-time.After(diskLatency)
+	entries, _ := f.ReadDir(name) // a file has none
+	<-time.After(time.Duration(1+len(entries)) * diskLatency)
 	return f.FS.RemoveAll(name)
 }
 

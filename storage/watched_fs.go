@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -30,9 +32,22 @@ func (w watchedFS) Remove(name string) error {
 	return w.below.Remove(name)
 }
 
+// RemoveAll removes each file in an operation of its own, because a healthy disk can need longer than OverdueAfter for a large log.
+// It tries Remove first, and so follows no symbolic link.
 func (w watchedFS) RemoveAll(name string) error {
-	defer w.running.begin("remove", name).end()
-	return w.below.RemoveAll(name)
+	err := w.Remove(name)
+	if errors.Is(err, fs.ErrExist) { // a directory that is not empty
+		var entries []fs.DirEntry
+		entries, err = w.ReadDir(name)
+		for _, e := range entries {
+			err = cmp.Or(err, w.RemoveAll(filepath.Join(name, e.Name())))
+		}
+		err = cmp.Or(err, w.Remove(name))
+	}
+	if isMissing(err) {
+		return nil
+	}
+	return err
 }
 
 func (w watchedFS) Rename(from, to string) error {
