@@ -165,7 +165,7 @@ var peerKindNames = map[Kind]string{
 	KindWatch: "watch", KindUnwatch: "unwatch", KindTerminated: "terminated",
 	KindForward: "forward", KindForwarded: "forwarded",
 	KindGossipKeyStep: "gossip_key_step", KindBrokerReport: "broker_report", KindKillActor: "kill_actor",
-	KindBrowse: "browse", KindReplicaState: "replica_state", KindProbeStore: "probe_store", KindTrend: "trend",
+	KindBrowse: "browse", KindReplicaState: "replica_state", KindProbeStore: "probe_store", KindTrend: "trend", KindRelay: "relay",
 	KindReadShareState: "read_share_state", KindWriteShareState: "write_share_state",
 	KindInitializeShareState: "initialize_share_state", KindDeleteShareState: "delete_share_state", KindSummarizeShareState: "summarize_share_state",
 	KindShareFigures: "share_figures", KindAwaitImage: "await_image", KindSizeReport: "size_report", KindMoveLog: "move_log",

@@ -30,6 +30,7 @@ func reportSamples() map[string]Message {
 			{Name: "replica/orders/3", Depth: 2, Does: "follows broker 1", Messages: 12, Restarts: 3, Error: "killed on request", FailedAt: time.UnixMilli(1_790_000_000_123), Killable: true},
 		}}}, Missing: []MissingReport{{Broker: 3, Reason: "it is fenced"}}},
 		"actor to kill":     &KillActor{Name: "replica/orders/3"},
+		"relay":             &Relay{Broker: 3, Incarnation: 1 << 40, Request: KindWriteMarkers, Body: []byte{0x90}},
 		"image to wait for": &AwaitImage{Index: 1 << 40},
 		"broker report":     &broker,
 		"log to move":       &LogMove{TopicPartition: TopicPartition{TopicID{7}, 1}, To: "b", Rate: 1 << 20},

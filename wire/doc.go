@@ -7,7 +7,8 @@
 //	errors         errors.go: Kafka's error codes; an ErrorCode is an error
 //	records        replication.go: requests to a replica and its replies, such as Produce and Fetch;
 //	               pending.go: downloads from tiered storage; parking.go: fetches
-//	               that wait; records.go: batches in a segment file, which a replica lends to a listener
+//	               that wait; records.go: batches in a segment file, which a replica lends to a listener;
+//	               disk_lock.go: a lock that may be held during disk I/O
 //	memory         buffer.go: pooled bytes with a reference count; memory.go, budget.go: limits on the memory of
 //	               requests; listing.go: the memory of an answer that lists every partition
 //	metadata       metadata.go: what listeners read, and requests that change topics and configurations;
@@ -34,7 +35,7 @@
 //	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
 //	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file
 //	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet;
-//	               sizes.go: the sizes of disks and logs, for the planner
+//	               sizes.go: the sizes of disks and logs, for the planner; missing_link.go, relay.go: brokers without a link
 //	encoding       kinds.go: the kinds of native requests, and the ranges of kinds; kind_names.go: their names,
 //	               generated; codec.go: AppendMessage and Parse; codec_frame.go: frames; codec_fields.go: fields and
 //	               lists; one more codec_*.go for each family of messages

@@ -73,6 +73,7 @@ const (
 	KindCopyOffsets    Kind = 109
 
 	KindTrend Kind = 110 // only within a Forward
+	KindRelay Kind = 111 // only within a Forward
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader

@@ -52,6 +52,7 @@ func Forward[M wire.Message](ctx context.Context, sys *system.System, id wire.Br
 	if !known {
 		return none, wire.CoordinatorNotAvailable
 	}
+	to, kind, q = sys.Forwards.Route(to, kind, q)
 	if err := sys.Forwards.Call(ctx, to, kind, q, reply); err != nil {
 		return none, err
 	}

@@ -22,7 +22,7 @@ import (
 //	                        '--- actor "forward" <---------Forwarded----------'
 //
 // Each request leaves the table exactly once: with its answer, or with an error, for example when the link to the other
-// broker goes down. A request is forwarded only once. If the receiving broker does not lead the partition, its
+// broker goes down. A request is forwarded only once, except by relay.go. If the receiving broker does not lead the partition, its
 // answer names the leader that it knows.
 
 // forwardName is the name of the actor that receives the messages Forward and Forwarded. Every broker has one.
@@ -83,6 +83,7 @@ func newForwards(sys *System) *Forwards {
 		pending: make(map[uint64]*forwarded), bytes: make(map[Peer]int), lanes: make(map[Peer]*lane),
 	}
 	f.room.L = &f.mu
+	f.Handle(wire.KindRelay, f.relay)
 	return f
 }
 
@@ -103,24 +104,29 @@ func (f *Forwards) Start() error {
 func (f *Forwards) Ask(to Peer, kind wire.Kind, body wire.Message, batches []byte, buffer *wire.Buffer,
 	wait time.Duration, done func(*wire.Forwarded, error),
 ) {
+	f.send(to, &wire.Forward{Request: kind, Body: wire.AppendMessage(nil, body), Payload: batches, Buffer: buffer}, wait, done)
+}
+
+// send is Ask for an encoded request, to which it adds the id.
+func (f *Forwards) send(to Peer, m *wire.Forward, wait time.Duration, done func(*wire.Forwarded, error)) {
+	size := len(m.Payload)
 	f.mu.Lock()
-	for !f.closed && len(batches) > 0 && f.bytes[to] > 0 && f.bytes[to]+len(batches) > maxForwardedBytes {
+	for !f.closed && size > 0 && f.bytes[to] > 0 && f.bytes[to]+size > maxForwardedBytes {
 		f.room.Wait()
 	}
 	if f.closed {
 		f.mu.Unlock()
-		buffer.Release()
+		m.Buffer.Release()
 		done(nil, wire.NotLeaderOrFollower)
 		return
 	}
 	f.last++
 	id := f.last
-	f.pending[id] = &forwarded{to: to, bytes: len(batches), deadline: f.sys.Now().Add(wait + forwardGrace), done: done}
-	f.bytes[to] += len(batches)
+	f.pending[id] = &forwarded{to: to, bytes: size, deadline: f.sys.Now().Add(wait + forwardGrace), done: done}
+	f.bytes[to] += size
 	f.mu.Unlock()
-	err := f.sys.Remotes.Post(f.sys.RemotePID(to.Broker, to.Incarnation, forwardName), forwardName, &wire.Forward{
-		ID: id, Request: kind, Body: wire.AppendMessage(nil, body), Payload: batches, Buffer: buffer,
-	})
+	m.ID = id
+	err := f.sys.Remotes.Post(f.sys.RemotePID(to.Broker, to.Incarnation, forwardName), forwardName, m)
 	switch {
 	case errors.Is(err, peer.ErrFull):
 		err = wire.Errorf(wire.ThrottlingQuotaExceeded, "the link from broker %d to broker %d is full: try again", f.sys.Self, to.Broker)

@@ -21,7 +21,8 @@ func (t *Transactions) sendMarkers(to wire.BrokerID, q *wire.WriteMarkers, done 
 		return
 	}
 	reply := new(wire.WrittenMarkers)
-	t.Sys.Forwards.AskNow(peer, wire.KindWriteMarkers, q, reply, func(err error) { done(reply, err) })
+	peer, kind, body := t.Sys.Forwards.Route(peer, wire.KindWriteMarkers, q)
+	t.Sys.Forwards.AskNow(peer, kind, body, reply, func(err error) { done(reply, err) })
 }
 
 // writeHere writes markers into partitions that this broker leads. It calls done once, when all markers have an outcome.

@@ -29,6 +29,15 @@ func (l *Local) Unlinked() (ids []wire.BrokerID) {
 	return ids
 }
 
+// versionRelay is the metadata version from which every broker understands wire.Relay.
+const versionRelay = 8
+
+// NeedsRelay reports whether this broker can reach an unfenced broker only through the controller.
+func (l *Local) NeedsRelay(id wire.BrokerID) bool {
+	third := l.controller != wire.NoBroker && l.controller != l.Self && l.controller != id
+	return third && l.lacksLink(id) && l.metadataVersion() >= versionRelay
+}
+
 func (l *Local) lacksLink(id wire.BrokerID) bool {
 	if l.Linked == nil || id == l.Self {
 		return false

@@ -35,8 +35,8 @@ type load struct {
 	writers, readers         sync.WaitGroup
 
 	mu          sync.Mutex
-	addresses []string // of the present brokers
-	turn int // selects one of the addresses
+	addresses   []string // of the present brokers
+	turn        int      // selects one of the addresses
 	hurryUntil  time.Time
 	asleepUntil time.Time
 	consumed    map[string]records       // by group

@@ -110,15 +110,15 @@ func (l *load) process(advanced func()) error {
 	}
 	defer session.Close()
 	for ok := true; ok; ok = l.rest(l.reading) {
+		if err := begin(session.Client()); err != nil { // before the poll, which waits for the offsets of an open transaction
+			return err
+		}
 		fetches := session.PollFetches(l.reading)
 		if err := fetches.Err(); err != nil {
 			return err
 		}
 		var orders [][]byte
 		fetches.EachRecord(func(r *kgo.Record) { orders = append(orders, r.Value) })
-		if err := begin(session.Client()); err != nil {
-			return err
-		}
 		if err := transfer(session.Client(), orders...); err != nil {
 			return err
 		}
