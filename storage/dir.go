@@ -40,7 +40,7 @@ type Dir struct {
 	unchecked atomic.Int64  // bytes appended since the last check of the free space
 	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
 	closing   atomic.Bool
-	progress  atomic.Int64 // see Dir.Progress
+	progress  *atomic.Int64 // see Dir.Progress
 
 	lowerings      atomic.Uint64 // number of calls of noteLowering
 	savedLowerings atomic.Uint64 // value of Dir.lowerings when the last successful writeCheckpoints began
@@ -96,13 +96,13 @@ func OpenDir(fsys FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewMetrics(nil)
 	}
-	watched := watchedFS{below: fsys, running: new(operations)}
+	watched := watchedFS{below: fsys, running: new(operations), removed: new(atomic.Int64)}
 	d := &Dir{
 		fsys: watched, running: watched.running, path: path, cfg: cfg, log: log, metrics: cfg.Metrics, lock: lock,
 		files:    &fileCache{fsys: watched, limit: cfg.MaxOpenFiles, metrics: cfg.Metrics},
 		stopping: make(chan struct{}), failed: make(chan struct{}), partitions: map[partitionName]*partitionState{}, recentlyClosed: map[partitionName]bool{},
 	}
-	d.opener.limit = cfg.OpenConcurrency
+	d.opener.limit, d.progress = cfg.OpenConcurrency, watched.removed
 	if d.boot = cfg.BootID; d.boot != "" {
 		if m, ok := fsys.(mountFS); ok {
 			d.boot += " " + m.Mount(path)

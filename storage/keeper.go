@@ -184,7 +184,6 @@ func (d *Dir) removeAll(names ...string) {
 		if err := d.fsys.RemoveAll(name); err != nil {
 			d.log.Warn("file cannot be removed", "file", name, "err", err)
 		}
-		d.progress.Add(1)
 	}
 }
 

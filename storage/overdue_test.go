@@ -85,7 +85,11 @@ func TestLongRemovalIsNotOverdueWhileItMakesProgress(t *testing.T) {
 		}
 		removed := make(chan error, 1)
 		go func() { removed <- dir.FS().RemoveAll("/data/large-delete") }()
-		for ; len(removed) == 0 && !t.Failed(); time.Sleep(time.Second) {
+		for before := int64(-1); len(removed) == 0 && !t.Failed(); time.Sleep(time.Second) {
+			if dir.Progress() == before {
+				t.Errorf("progress after a further second of the removal = %d, want more", before)
+			}
+			before = dir.Progress()
 			if op, overdue := dir.Overdue(); overdue {
 				t.Errorf("overdue operation during the removal = %v, want none", op)
 			}

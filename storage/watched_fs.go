@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -16,6 +17,7 @@ import (
 type watchedFS struct {
 	below   FS
 	running *operations
+	removed *atomic.Int64 // number of names that RemoveAll has removed
 }
 
 func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
@@ -44,7 +46,9 @@ func (w watchedFS) RemoveAll(name string) error {
 		}
 		err = cmp.Or(err, w.Remove(name))
 	}
-	if isMissing(err) {
+	if err == nil {
+		w.removed.Add(1)
+	} else if isMissing(err) {
 		return nil
 	}
 	return err
