@@ -14,7 +14,7 @@ import (
 // hangingCalls returns the kinds of calls that a faulty disk does not answer.
 func (s *scenario) hangingCalls() []faultfs.Kind {
 	syncs := []faultfs.Kind{faultfs.Sync, faultfs.SyncDir}
-	return pick(s.rng, syncs, syncs, []faultfs.Kind{faultfs.Write}, []faultfs.Kind{faultfs.Any})
+	return pick(s.rng, syncs, syncs, []faultfs.Kind{faultfs.Write}, []faultfs.Kind{faultfs.Read}, []faultfs.Kind{faultfs.Any})
 }
 
 func (s *scenario) hangDisk(b *virtual.Broker) (mend func()) {

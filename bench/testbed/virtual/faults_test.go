@@ -173,9 +173,17 @@ func (s *scenario) blackout() {
 }
 
 // hoursPass turns the cluster off for hours. Sometimes one broker, or the standby, also misses the time before and after, in which
-// the others let records and tombstones expire.
+// the others let records and tombstones expire. The others rarely run all the time, because that costs as much as several seeds.
 func (s *scenario) hoursPass() {
 	defer s.takeStandbyDown()()
+	if len(s.members) == 3 && s.oneIn(8) {
+		defer s.takeDown(s.aim())()
+		time.Sleep(retention / 2)
+		s.note("2 hours pass while the other brokers run")
+		s.load.sleep(2 * time.Hour)
+		time.Sleep(retention)
+		return
+	}
 	running := s.members
 	if s.oneIn(2) {
 		absent := s.aim()

@@ -70,7 +70,8 @@ func (l *load) startShareGroup() {
 		c := l.newClient(kgo.ShareGroup(shareGroup), kgo.ConsumeTopics(eventsTopic))
 		defer c.Close()
 		for l.rest(l.reading) {
-			if len(l.poll(c, shareGroup)) > 0 {
+			for _, r := range l.poll(c, shareGroup) {
+				l.checkShareProgress(r)
 				advanced()
 			}
 		}
@@ -81,6 +82,34 @@ func (l *load) startShareGroup() {
 func (l *load) poll(c *kgo.Client, group string) []*kgo.Record {
 	fetches := c.PollFetches(l.reading)
 	l.report(group, fetches.Err())
-	l.locked(func() { fetches.EachRecord(l.consumed[group].add) })
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for r := range fetches.RecordsAll() {
+		if earlier, ok := l.consumed[group][position{placeOf(r), r.Offset}]; ok && earlier.value != string(r.Value) {
+			l.T.Errorf("%s safety: the group %s got two different records at offset %d of %s", clock(), group, r.Offset, placeOf(r))
+		}
+		l.consumed[group].add(r)
+	}
 	return fetches.Records()
+}
+
+// checkShareProgress checks that the share group does not return to records that it had finished a round earlier.
+func (l *load) checkShareProgress(r *kgo.Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if start := l.shareStart[placeOf(r)]; r.Offset < start {
+		l.T.Errorf("%s safety: the share group got offset %d of %s, below its start offset %d", clock(), r.Offset, placeOf(r), start)
+	}
+}
+
+// noteShareProgress reads the start offsets of the share group. They count once all clients have gone on, when no older answer is on its way.
+func (s *scenario) noteShareProgress() (count func()) {
+	partitions, _ := s.admin.ShareProgress(within(time.Second), shareGroup) // after an error, the earlier offsets stay
+	return func() {
+		for _, p := range partitions {
+			s.load.locked(func() {
+				s.load.shareStart[history.Place{Topic: p.Topic, Partition: p.Partition}] = int64(p.StartOffset)
+			})
+		}
+	}
 }

@@ -41,6 +41,7 @@ type load struct {
 	asleepUntil time.Time
 	consumed    map[string]records       // by group
 	committed   map[history.Place]int64  // highest acknowledged commit of consumerGroup
+	shareStart  map[history.Place]int64  // start offsets of shareGroup
 	erased      map[string]time.Duration // acknowledgement of the tombstone, by key
 	backups     []backup
 }
@@ -57,7 +58,8 @@ const beat = 700 * time.Millisecond
 func startLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 	l := &load{
 		World: w, features: f, began: time.Now(), addresses: virtual.Addresses(brokers),
-		consumed: map[string]records{}, committed: map[history.Place]int64{}, erased: map[string]time.Duration{},
+		consumed: map[string]records{}, committed: map[history.Place]int64{}, shareStart: map[history.Place]int64{},
+		erased: map[string]time.Duration{},
 	}
 	l.recorder = history.NewRecorder(&l.file, history.NewHeader(0, 0))
 	l.judged.Recorder = l.recorder

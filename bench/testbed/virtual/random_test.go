@@ -93,6 +93,9 @@ func (s *scenario) found() {
 func (s *scenario) awaitRecovery() {
 	s.T.Helper()
 	s.awaitHealthy()
+	if s.Shares {
+		defer s.noteShareProgress()()
+	}
 	s.Await("all clients work", s.load.progress.since(time.Now()))
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"strings"
 	"testing/synctest"
@@ -19,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -44,6 +46,7 @@ func (s *scenario) checkSafety() {
 			s.checkStandby(final)
 		}
 		s.load.stop()
+		s.checkFeaturesHaveActed()
 		s.recordReplicas()
 	}()
 	if s.Backups {
@@ -59,6 +62,23 @@ func (s *scenario) checkSafety() {
 		if strings.Contains(line, "actor panicked") {
 			s.T.Errorf("safety: %s", line)
 		}
+	}
+}
+
+// checkFeaturesHaveActed checks that the run has tested compaction and tiering at all.
+func (s *scenario) checkFeaturesHaveActed() {
+	always := func(history.Send) bool { return true }
+	const severalSegments = 150 // records
+	if written := s.load.acknowledged(keysTopic, always); len(written) > severalSegments {
+		s.Await("compaction removes records", func(context.Context) error {
+			if s.read(s.members, topic{name: keysTopic}).contain(written) == nil {
+				return errors.New("the topic has all its records")
+			}
+			return nil
+		})
+	}
+	if len(s.load.acknowledged(tieredTopic, always)) > severalSegments && s.Store(tierURL).Requests(objectstest.Put) == 0 {
+		s.T.Error("no broker has uploaded a segment of the tiered topic")
 	}
 }
 
@@ -209,7 +229,7 @@ func (s *scenario) checkGroups(events records) {
 	}
 }
 
-// checkStandby checks that the standby gets the same records, and no offset beyond them.
+// checkStandby checks that the standby gets the same records and offsets.
 func (s *scenario) checkStandby(final records) {
 	var got records
 	admin := s.Connect(s.standby.Brokers...)
@@ -225,8 +245,14 @@ func (s *scenario) checkStandby(final records) {
 		}
 		return err
 	})
+	s.checkErased("the standby", got, s.load.now())
 	if s.Groups {
-		s.checkOffsetsWithin(admin, got)
+		s.Await("safety: the standby gets the offsets", func(context.Context) error {
+			if copied, want := s.offsets(admin, consumerGroup), s.offsets(s.admin, consumerGroup); !maps.Equal(copied, want) {
+				return fmt.Errorf("it has %v, want %v", copied, want)
+			}
+			return nil
+		})
 	}
 }
 

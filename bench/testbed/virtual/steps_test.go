@@ -19,7 +19,8 @@ import (
 // A step is something that an operator begins. finish waits for its end, and checks the result.
 type step func() (finish func())
 
-// operate does one kind of step once or twice. Often a fault hits a broker while the step is under way.
+// operate does one kind of step once or twice. Often a fault hits a broker before the step is finished. A step that loses a disk
+// first waits for a healthy cluster, since the loss counts as a fault itself.
 func (s *scenario) operate() {
 	steps := []step{s.addBroker, s.drainBroker, s.drainBroker, s.replaceBroker, s.movePartition, s.recreateTopic, s.restoreSnapshot}
 	if s.Disks > 1 {
