@@ -38,7 +38,7 @@ func chooseFeatures(seed uint64) features {
 		Size: pick(rng, 3, 3, 3, 3, 4, 5), Disks: pick(rng, 1, 1, 2), FewestReplicas: pick(rng, 1, 2, 2, 3),
 		Latency: time.Duration(pick(rng, 1, 1, 5, 20)) * time.Millisecond, SyncDelay: time.Duration(pick(rng, 1, 5, 30)) * time.Millisecond,
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
-		Backups: on(), Standby: on() && on(), Balancing: on(), NewProtocols: on(),
+		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(),
 	}
 }
 

@@ -76,16 +76,20 @@ func startLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 			l.startConsumer(t)
 		}
 	}
-	for _, part := range []struct {
-		wanted bool
-		start  func()
-	}{
-		{f.Transactions, l.startTransactions}, {f.Groups, l.startGroup}, {f.Shares, l.startShareGroup},
-		{f.Compaction, l.startEraser}, {f.Backups, l.startBackups},
-	} {
-		if part.wanted {
-			part.start()
-		}
+	if f.Transactions {
+		l.startTransactions()
+	}
+	if f.Groups {
+		l.startGroup()
+	}
+	if f.Shares {
+		l.startShareGroup()
+	}
+	if f.Compaction {
+		l.startEraser()
+	}
+	if f.Backups {
+		l.startBackups()
 	}
 	return l
 }
@@ -244,7 +248,8 @@ func (l *load) startEraser() {
 	l.writers.Go(func() {
 		c := l.newClient()
 		defer c.Close()
-		for i := 0; l.rest(l.writing) && l.rest(l.writing); i++ {
+		for i := 0; l.rest(l.writing); i++ {
+			l.rest(l.writing) // since each step writes two records
 			key, old := fmt.Append(nil, erasedPrefix, i+10), fmt.Append(nil, erasedPrefix, i)
 			sent := c.ProduceSync(l.writing, &kgo.Record{Topic: keysTopic, Key: key, Value: key}, &kgo.Record{Topic: keysTopic, Key: old})
 			if !l.report("eraser", sent.FirstErr()) {

@@ -122,14 +122,13 @@ func (s *scenario) playRound() {
 }
 
 // join starts a new broker, and waits until it serves clients.
-func (s *scenario) join() *virtual.Broker {
+func (s *scenario) join() {
 	b := s.Add()
 	b.Config.Data, b.SyncDelay = []string{virtual.Data, "/disk2"}[:s.Disks], s.SyncDelay
 	s.start(b)
 	s.Await("a new broker serves clients", b.Ready)
 	b.ID = int32(b.Node().Ready().BrokerID)
 	s.members = append(s.members, b)
-	return b
 }
 
 // start starts a broker under a service manager, which starts it again whenever it ends.
