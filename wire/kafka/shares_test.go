@@ -42,6 +42,17 @@ func TestShareFetchReturnsAcquiredRecords(t *testing.T) {
 	}
 }
 
+func TestLeaderWithoutLeaseDoesNotNameItselfToShareGroup(t *testing.T) {
+	backend, orders := fakeBroker()
+	backend.shares.fetch = func(*wire.ShareFetch) wire.ShareFetched {
+		return wire.ShareFetched{Err: wire.NotLeaderOrFollower, Leader: wire.NoHint}
+	}
+	a := askAt[*kmsg.ShareFetchResponse](start(t, backend).dial(t), shareFetchOf(0, orders.ID), 1)
+	if p := a.Topics[0].Partitions[0]; p.ErrorCode != int16(wire.NotLeaderOrFollower) || p.CurrentLeader.LeaderID != -1 {
+		t.Errorf("partition = %+v, want NOT_LEADER_OR_FOLLOWER without a leader", p)
+	}
+}
+
 func TestShareSessionChecksEpochs(t *testing.T) {
 	backend, orders := fakeBroker()
 	h := start(t, backend, func(c *Config) { c.MaxShareSessions = 1 })

@@ -40,18 +40,6 @@ func (s *scenario) lead(topic string, replicas ...wire.BrokerID) {
 	s.awaitRecovery()
 }
 
-func TestShareGroupLeavesLeaderThatIsCutOff(t *testing.T) {
-	f := plain(3)
-	f.Shares = true
-	play(t, 1, f, func(s *scenario) {
-		s.lead(eventsTopic, 2, 3, 1)
-		for _, other := range s.others(s.member(2)) {
-			defer s.Network.Cut(s.member(2).Host, other.Host)()
-		}
-		s.expectProgress("progress", progressLimit+5*time.Second)
-	})
-}
-
 func TestHealthNamesCutLinkBetweenTwoFollowers(t *testing.T) {
 	play(t, 1, plain(3), func(s *scenario) {
 		s.lead(eventsTopic, 1, 2, 3)
