@@ -92,6 +92,11 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 				if !p.Unavailable() && image.TierDoubted(topic.ID, n) {
 					h.addDoubted(name, n)
 				}
+				for _, id := range p.Offline {
+					if image.LacksDirectory(wire.TopicPartition{Topic: topic.ID, Partition: n}, id) {
+						h.add(becauseDamaged, "%s/%d waits for the right disk of broker %d, on which its log directory is missing or offline", name, n, id)
+					}
+				}
 				racks.addPartition(name, n, &p, needed)
 			}
 		}

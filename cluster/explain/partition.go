@@ -13,6 +13,8 @@ import (
 // Produce requests count as slow if 1 % of them take slowProduce or longer.
 const slowProduce = 500 * time.Millisecond
 
+const rightDiskAdvice = "Start broker %d with the disk on which this replica was last in sync."
+
 // Partition is what the rules of this package know about a partition.
 type Partition struct {
 	wire.Partition
@@ -153,6 +155,12 @@ func (p *Partition) unavailable() wire.Finding {
 		f.Command = elect
 		return f
 	}
+	for _, id := range p.Offline {
+		if !slices.Contains(causes, id) {
+			because("The partition is also offline on broker %d. An unclean election ignores the records there.", id)
+			f.Advice += fmt.Sprintf(" Before an unclean election, start broker %d.", id)
+		}
+	}
 	f.Advice += " Only if the replicas that may lead are lost permanently, accept the loss of some records, and make another replica the leader: " + elect
 	return f
 }
@@ -210,7 +218,7 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 	switch {
 	case slices.Contains(p.WrongDisk, id):
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d has started with a former disk, or with an older copy of its disk.", id))
-		f.Advice = fmt.Sprintf("Start broker %d with the disk on which this replica was last in sync.", id)
+		f.Advice = fmt.Sprintf(rightDiskAdvice, id)
 	case !b.Standing.Serves():
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d (%s) is not running, cannot be reached, or is still starting.", id, b.ClusterAddress))
 		f.Advice = fmt.Sprintf("Start broker %d again, or restore its network. The broker's log says why it stopped.", id)
@@ -230,6 +238,9 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 		}
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d (%s) does not answer the other brokers: %s.", id, b.ClusterAddress, reason))
 		f.Advice = fmt.Sprintf("Look at the process of broker %d and at its network.", id)
+	case p.Leader == wire.NoBroker && slices.Contains(p.Offline, id):
+		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d is running without the log of this replica, for example with an empty disk.", id))
+		f.Advice = fmt.Sprintf(rightDiskAdvice, id)
 	case p.Leader == wire.NoBroker:
 		f.Chain = append(f.Chain, fmt.Sprintf("Broker %d is running. The controller compares its log with those of the other replicas.", id))
 		f.Advice = "Start the brokers of the other replicas."

@@ -44,6 +44,12 @@ func TestPartitionDiagnosisNamesCauseAndCommand(t *testing.T) {
 			[]string{"Broker 1 lacks records that it had confirmed", "The most complete one leads", "Broker 3 (10.0.0.3:7946) is not running"},
 			"troupe cluster health",
 		},
+		"the last replica in sync has an empty disk, and another one is stopped": {
+			wire.Partition{Leader: wire.NoBroker, LastKnownELR: ids(2), Offline: ids(2, 3)},
+			1, func(p *Partition) { p.Brokers[2].Standing = wire.BrokerFenced }, wire.StateProblem,
+			[]string{"Broker 2 is running without the log of this replica", "also offline on broker 3. An unclean election ignores"},
+			"troupe cluster health",
+		},
 		"no replica may lead": {
 			wire.Partition{Leader: wire.NoBroker},
 			1, nil, wire.StateProblem,

@@ -73,3 +73,10 @@ func (img *Image) AwaitsDisk(tp wire.TopicPartition, of wire.BrokerID) bool {
 	_, p, _ := img.partition(tp.Topic, tp.Partition)
 	return img.OnFormerDisk(tp, of) || img.onOlderCopy(&p)&p.member(of) != 0
 }
+
+// LacksDirectory reports whether a partition has no leader because a broker has started without the directory of its replica, as
+// with an empty disk, or because this directory has failed.
+func (img *Image) LacksDirectory(tp wire.TopicPartition, of wire.BrokerID) bool {
+	_, p, _ := img.partition(tp.Topic, tp.Partition)
+	return p.dependsOn(p.member(of)) && img.broker(of).offline(p.directoryOf(of)) && !img.AwaitsDisk(tp, of)
+}

@@ -114,6 +114,9 @@ func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
 		}
 		return []Finding{{Subject: name, Problem: "the broker is being removed, and its removal has not ended yet", Mend: mend}}
 	}
+	if at := slices.IndexFunc(b.Troubles, wire.IsHang); at >= 0 && !b.Online {
+		return []Finding{{Subject: name, Problem: b.Troubles[at], Mend: "sudo dmesg --level=err,warn", Where: "shell on the machine of " + name}}
+	}
 	if !b.Online {
 		advice, command := explain.LostBroker(wire.BrokerID(b.ID), c.NoController == "", b.Unremovable)
 		return []Finding{{

@@ -72,6 +72,7 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 		advice        bool
 	}{
 		"good cluster":    {func(*Cluster) {}, "", "", false},
+		"hung disk":       {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].Troubles = false, []string{"/d hangs: x"} }, "/d hangs", "dmesg", false},
 		"stopped broker":  {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
 		"draining broker": {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "draining" }, "is being removed", "remove-broker 2", false},
 		"loopback":        {func(c *Cluster) { c.Brokers[1].Host = "127.0.0.1" }, "127.0.0.1:9092 to clients, but each client", "PLAINTEXT://host2:9092", false},

@@ -170,7 +170,7 @@ func TestRightDiskIsAcceptedAfterManyStartsThatNeverRegistered(t *testing.T) {
 func TestOperatorEndsWaitForRightDisk(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	for _, disk := range []string{"former", "older"} {
+	for _, disk := range []string{"former", "older", "empty"} {
 		for _, recreates := range []bool{false, true} {
 			t.Run(fmt.Sprint(disk, " recreates=", recreates), func(t *testing.T) {
 				t.Parallel()

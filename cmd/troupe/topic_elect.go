@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -50,7 +52,7 @@ records. Records that the new leader does not have are lost, even if consumers h
 			return usagef("--partition needs the name of one topic")
 		}
 		if unclean {
-			if err := confirm(cmd.Context(), std, yes, "Records that the new leaders do not have will be lost."); err != nil {
+			if err := confirmUnclean(cmd.Context(), std, *bootstrap, yes, names, partitions); err != nil {
 				return err
 			}
 		}
@@ -70,6 +72,37 @@ records. Records that the new leader does not have are lost, even if consumers h
 		})
 	}
 	return cmd
+}
+
+// confirmUnclean names the replicas that an unclean election would ignore, and asks for confirmation.
+func confirmUnclean(ctx context.Context, std streams, bootstrap string, yes bool, names []string, partitions []int32) error {
+	err := withClient(ctx, bootstrap, func(ctx context.Context, c *client.Client) error {
+		topics, _ := c.DescribeTopics(ctx, names...) // the election reports unknown topics, and needs no right to describe them
+		_, err := fmt.Fprint(std.err, ignoredReplicas(topics, partitions))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return confirm(ctx, std, yes, "Records that the new leaders do not have will be lost.")
+}
+
+// ignoredReplicas returns a line for each broker with an offline replica of a partition that has no leader.
+func ignoredReplicas(topics []client.Topic, partitions []int32) string {
+	var brokers []int32
+	for i := range topics {
+		for _, p := range topics[i].Partitions {
+			if p.Leader < 0 && (len(partitions) == 0 || slices.Contains(partitions, p.Partition)) {
+				brokers = append(brokers, p.Offline...)
+			}
+		}
+	}
+	slices.Sort(brokers)
+	var lines strings.Builder
+	for _, id := range slices.Compact(brokers) {
+		fmt.Fprintf(&lines, "Broker %d has offline replicas, which may have more records than the new leaders. If you can, start it with its disks first.\n", id)
+	}
+	return lines.String()
 }
 
 // partitionsToElect returns the partitions that the command line names, or nil for all partitions of the cluster.
