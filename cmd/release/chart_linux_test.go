@@ -68,7 +68,7 @@ func TestChartUpdatesNextPodOnlyWhenLastIsInSync(t *testing.T) {
 func (k *kubernetes) installReleased(values string) {
 	defer func(chart, container string) { *chartPath, *containerDir = chart, container }(*chartPath, *containerDir)
 	*chartPath, *containerDir = filepath.Join(*releasedDir, "helm", "troupe"), filepath.Join(*releasedDir, "container")
-	k.install(values)
+	k.install(values, "--is-upgrade") // only an upgrade keeps the values that older charts have ignored
 }
 
 // write produces records one after the other, until the returned function is called. That function returns their number.
