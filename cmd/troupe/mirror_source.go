@@ -26,6 +26,10 @@ func readSource(ctx context.Context, source, file string, now func() time.Time) 
 			settings, err = readSettings(file)
 		}
 		if err == nil {
+			if ignored := translateLibrdkafka(settings); len(ignored) > 0 {
+				note(ctx, "these keys in --source-config have no effect: %s; a mirror always verifies the source, "+
+					"with the authorities in one existing file or with those of the system", strings.Join(ignored, ", "))
+			}
 			login, err = sourceLogin(settings, now)
 		}
 		if err != nil {

@@ -3,10 +3,13 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 const testStores = "../../wire/certs/testdata/"
@@ -81,4 +84,38 @@ func TestMistakeInSourceConfigIsExplainedWithoutSecret(t *testing.T) {
 			t.Errorf("error for %q = %v, want %q and no password", c.text, err, c.want)
 		}
 	}
+}
+
+func TestSourceConfigHasSameLoginWithSpaceAfterPasswordsOrKeysOfLibrdkafka(t *testing.T) {
+	login := func(text string) string {
+		file := writeFile(t, "security.protocol=ssl\nmetadata.broker.list=a\n"+strings.ReplaceAll(text, "@", testStores))
+		_, got, err := readSource(t.Context(), "", file, func() time.Time { return time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC) })
+		if err != nil {
+			t.Errorf("%q: %v", text, err)
+		}
+		return fmt.Sprint(got.AnyHost, got.Authorities, got.Certificate, got.Key.Reveal())
+	}
+	const (
+		jks = "ssl.keystore.location=@broker.jks\nssl.keystore.password=store-secret\nssl.key.password=key-secret\n"
+		p12 = "ssl.truststore.location=@trust.p12\nssl.truststore.password=store-secret\n"
+		key = "@key-aes256.pem\nssl.key.password=key-secret"
+	)
+	for _, c := range []struct{ text, like string }{
+		{strings.ReplaceAll(jks+p12, "\n", " \t\n"), jks + p12},
+		{"ssl.ca.location=@chain.pem", "ssl.truststore.location=@chain.pem"},
+		{p12 + "ssl.ca.location=@chain.pem", p12},
+		{"ssl.certificate.location=@chain.pem\nssl.key.location=" + key + " ", "ssl.keystore.location=@chain.pem," + key},
+		{"ssl.endpoint.identification.algorithm=none", "ssl.endpoint.identification.algorithm="},
+	} {
+		if login(c.text) != login(c.like) {
+			t.Errorf("the login for %q differs, want that for %q", c.text, c.like)
+		}
+	}
+}
+
+func TestMirrorCreateNamesKeysOfLibrdkafkaWithoutEffect(t *testing.T) {
+	_, b := serveMirror(t, wire.MirrorPlan{})
+	file := writeFile(t, "security.protocol=ssl\nssl.ca.location=probe\nenable.ssl.certificate.verification=false")
+	b.expect(exitDone, "dry run", "no effect: enable.ssl.certificate.verification, ssl.ca.location;", "",
+		"mirror", "create", "old", "--source=a", "--source-config="+file, "--dry-run")
 }

@@ -59,6 +59,13 @@ type Password struct {
 	Value   wire.Secret
 }
 
+// trimmed returns the password without space around it.
+func (p Password) trimmed() Password {
+	return Password{p.Setting, wire.NewSecret(strings.TrimSpace(p.Value.Reveal()))}
+}
+
+func (p Password) hasSpace() bool { return p.trimmed().Value.Reveal() != p.Value.Reveal() }
+
 // explain replaces errWrongPassword by an error that says how to correct the setting. It returns other errors unchanged.
 func (p Password) explain(what string, err error) error {
 	switch {
@@ -125,7 +132,7 @@ func ParseClient(settings map[string]string) (Config, error) {
 	return cfg, nil
 }
 
-// setting returns a value without space around it. It is not used for passwords, because they must keep their space.
+// setting returns a value without space around it. It is not used for passwords, which are first tried with their space.
 func setting(settings map[string]string, key string) string { return strings.TrimSpace(settings[key]) }
 
 func parse(settings map[string]string) (Config, error) {

@@ -81,6 +81,12 @@ func (s *Store) parse(contents [][]byte, trusted bool) (entries, error) {
 	var all entries
 	for _, content := range contents {
 		one, err := s.parseContent(content, trusted)
+		// Kafka: always removes the space around a password. Here a password may also include that space.
+		if err != nil && (s.Password.hasSpace() || s.KeyPassword.hasSpace()) {
+			trimmed := *s
+			trimmed.Password, trimmed.KeyPassword = s.Password.trimmed(), s.KeyPassword.trimmed()
+			one, err = trimmed.parseContent(content, trusted)
+		}
 		if err != nil {
 			return entries{}, fmt.Errorf("%s: %w", s.place(), err)
 		}
