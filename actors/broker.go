@@ -261,7 +261,7 @@ func (b *Broker) startCopiers(deps Dependencies) (err error) {
 	if err != nil {
 		return err
 	}
-	b.mirrors, b.groups.AwaitsOffsets = mirrors, mirrors.AwaitsOffsets
+	b.mirrors, b.groups.FitOffsets = mirrors, mirrors.FitOffsets
 	b.tiers, err = tier.Start(tier.Config{
 		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Static: b.cfg.Static, OpenStore: deps.OpenStore,
 		Kept: func(ctx context.Context) (func(string) bool, error) { return b.backups.Kept(ctx) }, // no sweep precedes the first image

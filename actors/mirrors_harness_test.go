@@ -12,12 +12,17 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // clusterSource lets a mirror follow broker 1 of another test cluster, without sockets.
 type clusterSource struct {
 	cluster atomic.Pointer[cluster] // nil while the source does not answer
 	stalled atomic.Bool             // fetches fail
+
+	invalidACL    atomic.Bool // the source has an ACL that Troupe refuses
+	largeMetadata atomic.Bool // offsets have more metadata than a coordinator accepts
+	oldFormat     atomic.Bool // answers begin with a batch of format 1
 }
 
 var errSourceDown = errors.New("connection refused")
@@ -98,6 +103,9 @@ func (s *clusterSource) Fetch(_ context.Context, _ wire.BrokerID, fetches []mirr
 			answers[i].Batches = make([]byte, got.Records.Length)
 			answers[i].Err = got.Records.ReadInto(answers[i].Batches)
 			got.Records.Release()
+			if s.oldFormat.Load() {
+				answers[i].Batches[record.MagicAt] = 1
+			}
 		}
 	}
 	return answers
@@ -126,6 +134,9 @@ func (s *clusterSource) Offsets(ctx context.Context, ids []wire.GroupID, _ bool)
 		}
 		if g.Err == nil {
 			for _, o := range reply.(*wire.FetchedOffsets).Offsets {
+				if s.largeMetadata.Load() {
+					o.Metadata = strings.Repeat("x", 5000)
+				}
 				g.Offsets = append(g.Offsets, wire.OffsetCommit{Topic: o.Topic, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata})
 			}
 		}
@@ -134,6 +145,9 @@ func (s *clusterSource) Offsets(ctx context.Context, ids []wire.GroupID, _ bool)
 }
 
 func (s *clusterSource) ACLs(context.Context) ([]wire.ACL, error) {
+	if s.invalidACL.Load() {
+		return []wire.ACL{{Name: "orders"}}, nil
+	}
 	return s.broker().sys.Image.Load().ACLs(wire.EveryACL)
 }
 

@@ -71,6 +71,7 @@ func consumerGroupSamples() map[string]Message {
 			{Err: NotLeaderOrFollower, LogStartOffset: NoOffset, HighWatermark: NoOffset, Leader: LeaderHint{Broker: 2, LeaderEpoch: 5}},
 		}},
 		"copy offsets": &CopyOffsets{
+			Renew: moment,
 			Group: "billing", ReadAt: time.UnixMilli(1700000005000), Since: time.UnixMilli(1700000000000), Compare: true, Missing: true,
 			Offsets: []OffsetCommit{{Topic: "orders", TopicID: someTopic, Partition: 1, Offset: 1 << 40, LeaderEpoch: NoEpoch, Metadata: "why"}},
 		},

@@ -65,6 +65,10 @@ func (m *MirrorStatus) fields(c *codec) {
 	c.strings(&m.Problems)
 	listOrNil(c, &m.Mirrored)
 	listOrNil(c, &m.Offsets)
+	if c.more() {
+		c.bool(&m.Hindered)
+		c.strings(&m.Uncopied)
+	}
 }
 
 func (t *MirroredTopic) fields(c *codec) {
@@ -95,6 +99,10 @@ func (m *MirrorProgress) fields(c *codec) {
 	c.strings(&m.Problems)
 	text(c, &m.Waiting)
 	c.moment(&m.OffsetsCopied)
+	if c.more() {
+		c.bool(&m.Hindered)
+		c.strings(&m.Uncopied)
+	}
 }
 
 func (m *PulledPartition) fields(c *codec) {
@@ -109,4 +117,7 @@ func (q *CopyOffsets) fields(c *codec) {
 	listOrNil(c, &q.Offsets)
 	c.moment(&q.ReadAt, &q.Since)
 	c.bool(&q.Compare, &q.Missing)
+	if c.more() {
+		c.moment(&q.Renew)
+	}
 }

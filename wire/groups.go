@@ -247,6 +247,7 @@ type FetchedOffset struct {
 	Metadata    string
 	Committed   time.Time // time of the commit; zero without one
 	Pace        CommitPace
+	Copied      bool // a mirror has copied the offset; not sent, so only the coordinator's broker knows it
 }
 
 // CommitPace sums up the commits of about the last minute for one partition. If the last two commits are more than a minute

@@ -116,6 +116,11 @@ type MirrorStatus struct {
 	OffsetsCopied time.Time       // when the offsets of groups that were copied last had been read; zero if unknown
 	Mirrored      []MirroredTopic // sorted by name
 	Offsets       []MirroredGroup // sorted by name; only with DescribeMirrors.Groups
+
+	// Hindered means that the promotion waits for more than the producers at the source. They should not move yet.
+	Hindered bool
+	// Uncopied names groups that were last seen at the source with an offset for a partition, and may have none here.
+	Uncopied []string
 }
 
 // MirrorState is the state of a mirrored topic.

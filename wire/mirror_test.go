@@ -24,12 +24,13 @@ func mirrorSamples() map[string]Message {
 		"change mirror":    &ChangeMirror{Name: "old", Action: MirrorRestart, Topics: []string{"orders"}, Partitions: []int32{0, 2}, Offset: 1 << 40, DeleteTopics: true},
 		"describe mirrors": &DescribeMirrors{Name: "old", Groups: true},
 		"mirror list": &MirrorList{Mirrors: []MirrorStatus{{
+			Hindered: true, Uncopied: []string{"g"},
 			MirrorConfig: config, ClusterID: "source", Created: earlier, Paused: true, Problems: []string{"problem"}, Waiting: "waiting", OffsetsCopied: later,
 			Mirrored: []MirroredTopic{{Name: "orders", State: MirrorHolding, Partitions: []MirroredPartition{partition}}, {Name: "orders-2", State: MirrorPromoted}},
 			Offsets:  []MirroredGroup{group},
 		}}},
 		"ask mirror progress": &AskMirrorProgress{Mirror: 1<<64 - 1},
-		"mirror progress": &MirrorProgress{Problems: []string{"problem"}, Waiting: "waiting", OffsetsCopied: later, Partitions: []PulledPartition{{
+		"mirror progress": &MirrorProgress{Problems: []string{"problem"}, Waiting: "waiting", OffsetsCopied: later, Hindered: true, Uncopied: []string{"g"}, Partitions: []PulledPartition{{
 			TopicPartition: TopicPartition{Topic: someTopic, Partition: 5}, MirroredPartition: partition, LeaderEpoch: 1006, LastStable: 7, Compared: 8,
 		}}},
 		"mirrored group": &group,

@@ -13,6 +13,8 @@ type MirrorProgress struct {
 	Problems      []string
 	Waiting       string
 	OffsetsCopied time.Time
+	Hindered      bool
+	Uncopied      []string
 }
 
 // PulledPartition is what the leader of a mirrored partition reports.
@@ -31,9 +33,10 @@ type CopyOffsets struct {
 	Group   GroupID
 	Offsets []OffsetCommit
 	ReadAt  time.Time // when the mirror began to read the offsets; a late request does not replace newer ones
-	Since   time.Time // when the mirror was created; only later commits in this cluster are kept
+	Since   time.Time // when the mirror began to follow the topics; only later commits in this cluster are kept
 	Compare bool      // nothing is written
-	Missing bool      // only partitions without an offset get one
+	Missing bool      // partitions without an offset get one, but no offset grows
+	Renew   time.Time // copies from before this time are written again, even if they are equal
 }
 
 // Of implements GroupRequest.

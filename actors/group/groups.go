@@ -31,9 +31,9 @@ type Groups struct {
 
 	askShareState func(q wire.ShareStateRequest, answered func(*wire.ShareState))
 
-	// AwaitsOffsets reports whether an answer lacks an offset that a mirror is about to copy. It may block. It is set
-	// before the first request, and may be nil.
-	AwaitsOffsets func(context.Context, wire.GroupID, []wire.FetchedOffset) bool
+	// FitOffsets adapts the offsets of mirrored topics in an answer, or returns an error after which the client asks again.
+	// It may block. It is set before the first request, and may be nil.
+	FitOffsets func(context.Context, *wire.FetchOffsets, []wire.FetchedOffset) error
 }
 
 // Config lists what Groups need.
@@ -146,19 +146,22 @@ func (g *Groups) Ask(ctx context.Context, q wire.GroupRequest) (wire.GroupReply,
 		case err != nil:
 			return nil, err
 		default:
-			return g.complete(ctx, id, reply)
+			return g.complete(ctx, q, reply)
 		}
 	}
 }
 
 // complete adds to a reply what the coordinator actor does not know.
-func (g *Groups) complete(ctx context.Context, id wire.GroupID, reply wire.GroupReply) (wire.GroupReply, error) {
+func (g *Groups) complete(ctx context.Context, q wire.GroupRequest, reply wire.GroupReply) (wire.GroupReply, error) {
 	switch r := reply.(type) {
 	case *wire.GroupDescription:
 		r.Coordinator = g.sys.Self
 	case *wire.FetchedOffsets:
-		if g.AwaitsOffsets != nil && g.AwaitsOffsets(ctx, id, r.Offsets) {
-			return nil, wire.Errorf(wire.CoordinatorLoadInProgress, "a mirror has not copied the offsets of group %.300q yet", id)
+		if g.FitOffsets == nil {
+			break
+		}
+		if err := g.FitOffsets(ctx, q.(*wire.FetchOffsets), r.Offsets); err != nil {
+			return nil, err
 		}
 	}
 	return reply, nil

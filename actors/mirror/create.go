@@ -38,6 +38,7 @@ func (ms *Mirrors) Create(ctx context.Context, q wire.CreateMirror) (wire.Mirror
 	p.noteLimits(&q.Login, ms.Encrypted)
 	switch {
 	case q.DryRun:
+		p.tryFormats(ctx, source)
 		return p.MirrorPlan, nil
 	case len(p.Missing) > 0:
 		return p.MirrorPlan, wire.Errorf(wire.InvalidRequest,
@@ -91,6 +92,9 @@ func (p *planner) plan(ctx context.Context, source Source, command *metadata.Cre
 	if p.ACLs, p.Quotas = len(access.ACLs), len(access.Quotas); err != nil && len(p.Missing) == 0 {
 		return err
 	}
+	if err == nil {
+		p.Notes = append(p.Notes, shortened(access.Differences(p.image.Image, p.mirror))...)
+	}
 	p.noteMistakes()
 	p.noteUsers(ctx, source)
 	return nil
@@ -125,7 +129,7 @@ func (p *planner) planTopics() {
 		if len(omitted) > 0 {
 			notes = append(notes, fmt.Sprintf("topic %s does not get %s, which Troupe does not accept", t.Name, strings.Join(omitted, ", ")))
 		}
-		p.Topics = append(p.Topics, planned)
+		p.Topics, notes = append(p.Topics, planned), append(notes, t.Risks()...)
 	}
 	if p.Notes = append(p.Notes, shortened(notes)...); len(p.Topics) == 0 {
 		p.note("the source has no topic yet that fits the patterns, and that the login may describe")

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/wire"
@@ -44,7 +45,9 @@ func readGroups(ctx context.Context, source Source, m *mirror.Mirror, stable boo
 }
 
 // copyOffsets sends the coordinator of each group the given request with the group's offsets.
-func (ms *Mirrors) copyOffsets(ctx context.Context, request wire.CopyOffsets, groups []mirror.Group) []wire.MirroredGroup {
+func (ms *Mirrors) copyOffsets(ctx context.Context, m *mirror.Mirror, request wire.CopyOffsets, groups []mirror.Group) []wire.MirroredGroup {
+	image := ms.Sys.Image.Load()
+	request.Renew = mirror.LastReplacement(image.TopicsOfMirror(m.ID))
 	results := make([]wire.MirroredGroup, len(groups))
 	var calls errgroup.Group
 	calls.SetLimit(parallelGroups)
@@ -52,12 +55,10 @@ func (ms *Mirrors) copyOffsets(ctx context.Context, request wire.CopyOffsets, gr
 		calls.Go(func() error {
 			sum := &results[i]
 			sum.Group = g.ID
-			for offsets := range slices.Chunk(g.Offsets, offsetsPerCommit) {
-				q := request
-				q.Group, q.Offsets = g.ID, offsets
+			for _, q := range requestsFor(image, m, request, g) {
 				reply, err := ms.Groups.AskAnywhere(ctx, &q)
 				if err != nil {
-					reply = &wire.MirroredGroup{Pending: int32(len(offsets)), Problem: mirror.Text(err)}
+					reply = &wire.MirroredGroup{Pending: int32(len(q.Offsets)), Problem: mirror.Text(err)}
 				}
 				part := reply.(*wire.MirroredGroup)
 				sum.Copied, sum.Pending, sum.Moved = sum.Copied+part.Copied, sum.Pending+part.Pending, sum.Moved+part.Moved
@@ -70,11 +71,31 @@ func (ms *Mirrors) copyOffsets(ctx context.Context, request wire.CopyOffsets, gr
 	return results
 }
 
-// copier returns the mirror that copies the offsets of groups for a partition, or nil.
-func copier(image *metadata.Local, topic string, partition int32, now time.Time) *mirror.Mirror {
-	t, _ := image.Topic(topic)
-	if state := image.Mirrored(t.ID); state.TakesOffsets(partition, now) {
-		return image.Mirror(state.Mirror)
+// requestsFor divides the offsets of a group among copies of a request. The topics in each one follow since the same time.
+func requestsFor(image *metadata.Local, m *mirror.Mirror, request wire.CopyOffsets, g mirror.Group) (requests []wire.CopyOffsets) {
+	for _, o := range g.Offsets {
+		t, _ := image.Topic(o.Topic)
+		request.Group, request.Since = g.ID, m.Since(image.Mirrored(t.ID))
+		i := slices.IndexFunc(requests, func(q wire.CopyOffsets) bool {
+			return q.Since.Equal(request.Since) && len(q.Offsets) < offsetsPerCommit
+		})
+		if i < 0 {
+			i, requests = len(requests), append(requests, request)
+		}
+		requests[i].Offsets = append(requests[i].Offsets, o)
+	}
+	return requests
+}
+
+// awaited returns the mirror that has to copy the first offset of a group for a partition, or nil.
+func awaited(image *metadata.Local, o *wire.FetchedOffset, now time.Time) *mirror.Mirror {
+	t, _ := image.Topic(o.Topic)
+	state := image.Mirrored(t.ID)
+	if !state.TakesOffsets(o.Partition, now) {
+		return nil
+	}
+	if m := image.Mirror(state.Mirror); m != nil && (o.Offset < 0 || !o.Copied && o.Committed.Before(m.Since(state))) {
+		return m
 	}
 	return nil
 }
@@ -100,7 +121,7 @@ func (ms *Mirrors) compareGroups(ctx context.Context, m *mirror.Mirror) (compare
 		g.Unstable = slices.DeleteFunc(g.Unstable, func(p wire.TopicNamePartition) bool { return foreign(p.Topic) })
 	}
 	groups = slices.DeleteFunc(groups, func(g mirror.Group) bool { return len(g.Offsets)+len(g.Unstable) == 0 && g.Err == nil })
-	compared = ms.copyOffsets(ctx, wire.CopyOffsets{Since: m.Created, Compare: true}, groups)
+	compared = ms.copyOffsets(ctx, m, wire.CopyOffsets{Compare: true}, groups)
 	for i, g := range groups {
 		if compared[i].Pending += int32(len(g.Unstable)); g.Err != nil {
 			compared[i].Problem = mirror.Text(g.Err)
@@ -109,10 +130,61 @@ func (ms *Mirrors) compareGroups(ctx context.Context, m *mirror.Mirror) (compare
 	return compared, nil
 }
 
-// AwaitsOffsets reports whether an answer to a consumer lacks an offset that a mirror is about to copy. With such an
-// answer, the consumer might begin at the end of the partition. A source that is gone keeps no consumer waiting,
+// FitOffsets changes the answer to a request for offsets so that the group skips no record. After an error, the client
+// asks again. A request for all offsets comes from a tool, and waits neither for a copy nor for a leader.
+func (ms *Mirrors) FitOffsets(ctx context.Context, q *wire.FetchOffsets, answer []wire.FetchedOffset) error {
+	if !q.All && ms.awaitsOffsets(ctx, q.Group, answer) {
+		return wire.Errorf(wire.CoordinatorLoadInProgress, "a mirror has not copied the offsets of group %.300q yet", q.Group)
+	}
+	if err := ms.fitToLogs(ctx, answer); err != nil && !q.All {
+		return wire.Errorf(wire.CoordinatorLoadInProgress, "the offsets of group %.300q cannot be compared with the mirrored records: %v", q.Group, err)
+	}
+	return nil
+}
+
+// fitToLogs asks the leaders for the bounds of the inherited offsets. With an error, it has applied the known bounds.
+func (ms *Mirrors) fitToLogs(ctx context.Context, answer []wire.FetchedOffset) (err error) {
+	var inherited []*wire.FetchedOffset
+	var states []mirror.Partition
+	var askStarts []wire.ListOffsets
+	var askEnds []wire.OffsetForEpoch
+	image := ms.Sys.Image.Load()
+	for i := range answer {
+		o := &answer[i]
+		t, exists := image.Topic(o.Topic)
+		if !exists || !image.Mirrored(t.ID).Inherits(o) {
+			continue
+		}
+		state := image.Mirrored(t.ID).Partition(o.Partition)
+		p, _ := image.Partition(t.ID, o.Partition)
+		inherited, states = append(inherited, o), append(states, state)
+		askStarts = append(askStarts, wire.ListOffsets{Topic: t.ID, Partition: o.Partition, CurrentEpoch: p.LeaderEpoch, Timestamp: wire.EarliestTimestamp})
+		if state.MayLack(o) {
+			askEnds = append(askEnds, wire.OffsetForEpoch{Topic: t.ID, Partition: o.Partition, CurrentEpoch: p.LeaderEpoch, LeaderEpoch: state.PromotedEpoch - 1})
+		}
+	}
+	if len(inherited) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, progressPatience)
+	defer cancel()
+	leaders := replica.NewForwarder(ms.Partitions)
+	starts, ends := leaders.ListOffsetsElsewhere(ctx, askStarts), leaders.OffsetsForEpochsElsewhere(ctx, askEnds)
+	for i, o := range inherited {
+		promotion := wire.NoOffset
+		if states[i].MayLack(o) {
+			promotion, err, ends = ends[0].End.EndOffset, cmp.Or(err, ends[0].Err), ends[1:]
+		}
+		states[i].Fit(o, starts[i].Offset, promotion)
+		err = cmp.Or(err, starts[i].Err)
+	}
+	return err
+}
+
+// awaitsOffsets reports whether a mirror is about to copy an offset that an answer lacks, or has only from the time before
+// the mirror. With such an answer, the consumer might skip records. A source that is gone keeps no consumer waiting,
 // since consumers must be able to move to a standby.
-func (ms *Mirrors) AwaitsOffsets(ctx context.Context, id wire.GroupID, answer []wire.FetchedOffset) bool {
+func (ms *Mirrors) awaitsOffsets(ctx context.Context, id wire.GroupID, answer []wire.FetchedOffset) bool {
 	image := ms.Sys.Image.Load()
 	if len(image.Mirrors()) == 0 {
 		return false
@@ -120,8 +192,8 @@ func (ms *Mirrors) AwaitsOffsets(ctx context.Context, id wire.GroupID, answer []
 	lacking, now := make(map[*mirror.Mirror]map[wire.TopicNamePartition]bool), ms.Sys.Now()
 	for i := range answer {
 		o := &answer[i]
-		m := copier(image, o.Topic, o.Partition, now)
-		if o.Err != nil || o.Offset >= 0 || m == nil || m.Paused || m.State == wire.MirrorPromoted || !m.SelectsGroup(id) {
+		m := awaited(image, o, now)
+		if o.Err != nil || m == nil || m.Paused || m.State == wire.MirrorPromoted || !m.SelectsGroup(id) {
 			continue
 		}
 		if lacking[m] == nil {

@@ -44,6 +44,7 @@ func (ms *Mirrors) status(ctx context.Context, m *mirror.Mirror, withGroups bool
 	s := wire.MirrorStatus{
 		MirrorConfig: m.MirrorConfig, ClusterID: m.ClusterID, Created: m.Created, Paused: m.Paused, Finished: m.State == wire.MirrorPromoted,
 		Problems: slices.Clone(steward.Problems), Waiting: steward.Waiting, OffsetsCopied: steward.OffsetsCopied,
+		Hindered: steward.Hindered, Uncopied: steward.Uncopied,
 	}
 	now, followed := ms.Sys.Now(), false
 	for _, t := range ms.Sys.Image.Load().TopicsOfMirror(m.ID) {
@@ -78,7 +79,7 @@ func (ms *Mirrors) progress(ctx context.Context, id mirror.ID) (_ mirror.Progres
 	parts, _ := coordinator.Gather[wire.MirrorProgress](ctx, ms.Sys, wire.KindMirrorProgress, &wire.AskMirrorProgress{Mirror: uint64(id)})
 	image, progress := ms.Sys.Image.Load(), make(mirror.Progress)
 	for _, part := range append(parts, *here) {
-		if len(part.Problems) > 0 || part.Waiting != "" || !part.OffsetsCopied.IsZero() {
+		if len(part.Problems)+len(part.Uncopied) > 0 || part.Waiting != "" || !part.OffsetsCopied.IsZero() {
 			steward = part
 		}
 		for i := range part.Partitions {

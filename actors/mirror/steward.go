@@ -22,10 +22,15 @@ type steward struct {
 	lastRound time.Time     // beginning of the last round, or of the steward
 	round     *mirror.Round // waits for its records; or nil
 	promotion mirror.Promotion
+	groups    []mirror.Group // as the source had them at the last look
+	delivered mirror.Delivered
+	refusals  []string // why the last copy of the offsets before a promotion would fail
 
 	problems      [areas][]string
 	waiting       string
+	hindered      bool
 	offsetsCopied time.Time
+	uncopied      []string
 }
 
 // The areas of a steward's problems. Each attempt replaces those of its area.
@@ -52,8 +57,10 @@ const (
 
 func newSteward(ms *Mirrors, m *mirror.Mirror) *steward {
 	s := &steward{Mirrors: ms, mirror: m, version: metadata.MirrorVersion{ID: m.ID, Version: m.Version}, lastRound: ms.Sys.Now()}
-	if before, ok := ms.stewards.Load(m.ID); ok {
-		s.offsetsCopied = before.(*wire.MirrorProgress).OffsetsCopied
+	s.delivered = make(mirror.Delivered)
+	if published, ok := ms.stewards.Load(m.ID); ok {
+		before := published.(*wire.MirrorProgress)
+		s.offsetsCopied, s.uncopied = before.OffsetsCopied, before.Uncopied
 	}
 	return s
 }
@@ -77,7 +84,7 @@ func (s *steward) run(ctx context.Context) {
 }
 
 func (s *steward) publish() {
-	published := &wire.MirrorProgress{Waiting: s.waiting, OffsetsCopied: s.offsetsCopied}
+	published := &wire.MirrorProgress{Waiting: s.waiting, Hindered: s.hindered, OffsetsCopied: s.offsetsCopied, Uncopied: shortened(s.uncopied)}
 	for _, problems := range s.problems {
 		published.Problems = append(published.Problems, shortened(problems)...)
 	}
@@ -117,7 +124,11 @@ func (s *steward) step(ctx context.Context) (busy bool) {
 	}
 	holds := s.mirror.State == wire.MirrorHolding || slices.ContainsFunc(topics, func(t mirror.Local) bool { return t.State == wire.MirrorHolding })
 	if holds {
+		if due || len(s.refusals) > 0 {
+			s.refusals = s.tryOffsets(ctx, source)
+		}
 		s.waiting = s.promote(ctx, source)
+		s.hindered = len(s.refusals) > 0 || !s.promotion.Ready()
 	}
 	if due {
 		s.look(ctx, source)
@@ -134,15 +145,14 @@ func (s *steward) look(ctx context.Context, source Source) {
 	round := &mirror.Round{ReadAt: s.Sys.Now()}
 	begins := s.round == nil && s.mirror.CopiesGroups()
 	stuck := s.round != nil && round.ReadAt.Sub(s.round.ReadAt) >= roundPatience
-	if begins || stuck {
-		round.Groups, s.problems[ofReading] = readGroups(ctx, source, s.mirror, false)
-	}
+	round.Groups, s.problems[ofReading] = readGroups(ctx, source, s.mirror, false)
 	var err error
 	if round.Survey, err = s.survey(ctx, source); err != nil {
 		s.problems[ofReading] = nil
 		return
 	}
 	topics := s.topics()
+	s.groups, s.uncopied = round.Groups, s.delivered.Lacking(round.Groups, topics)
 	switch err := round.Check(topics); {
 	case s.round != nil && s.round.Outdated(round.Survey):
 		s.round = nil
@@ -154,16 +164,10 @@ func (s *steward) look(ctx context.Context, source Source) {
 	}
 	if stuck { // a group without any offset could not move, and might skip records after a failover
 		progress, _ := s.progress(ctx, s.mirror.ID)
-		s.copyOffsets(ctx, wire.CopyOffsets{ReadAt: round.ReadAt, Since: s.mirror.Created, Missing: true}, round.Commits(topics, progress, s.Sys.Now()))
+		s.commit(ctx, wire.CopyOffsets{ReadAt: round.ReadAt, Missing: true}, round.Commits(topics, progress, s.Sys.Now()))
 	}
-	s.problems[ofAccess], s.problems[ofPromoted] = s.copyAccess(ctx, source), nil
-	for _, t := range topics {
-		if grown := mirror.Grown(t, round.Survey); !t.ReadOnly() && grown > 0 {
-			s.problems[ofPromoted] = append(s.problems[ofPromoted], fmt.Sprintf("topic %s has got %d more offsets at the source since its "+
-				"promotion, and they are not copied: stop the producers there, or delete this mirror if the source now follows this cluster",
-				t.Name, grown))
-		}
-	}
+	s.problems[ofAccess] = s.copyAccess(ctx, source)
+	s.problems[ofPromoted] = s.mirror.Unfollowed(s.Sys.Image.Load().TopicsOfMirror(s.mirror.ID), round.Survey)
 }
 
 // survey reads the source's topics, and adapts the local ones.
@@ -172,7 +176,7 @@ func (s *steward) survey(ctx context.Context, source Source) (*mirror.Survey, er
 	for _, t := range s.topics() {
 		mirrored[t.Name] = true
 	}
-	found, err := survey(ctx, source, s.mirror, func(topic string) bool { return mirrored[topic] || s.mirror.Selects(topic) }, true)
+	found, err := survey(ctx, source, s.mirror, func(topic string) bool { return mirrored[topic] || s.mirror.Covers(topic) }, true)
 	s.problems[ofSource] = nil
 	switch {
 	case err == nil:
@@ -195,22 +199,48 @@ func (s *steward) finishRound(ctx context.Context, progress mirror.Progress) {
 		}
 		return
 	}
-	s.problems[ofCopying] = s.commit(ctx, s.round, topics, progress)
+	clear(s.delivered) // the source may have deleted groups
+	s.problems[ofCopying] = s.commit(ctx, wire.CopyOffsets{ReadAt: s.round.ReadAt}, s.round.Commits(topics, progress, now))
 	if len(s.problems[ofCopying])+len(s.problems[ofReading]) == 0 && !s.round.Precedes(topics) {
 		s.offsetsCopied = s.round.ReadAt
 	}
 	s.round = nil
 }
 
-// commit commits the offsets of a round, and returns the problems.
-func (s *steward) commit(ctx context.Context, round *mirror.Round, topics []mirror.Local, progress mirror.Progress) (problems []string) {
-	request := wire.CopyOffsets{ReadAt: round.ReadAt, Since: s.mirror.Created}
-	for _, g := range s.copyOffsets(ctx, request, round.Commits(topics, progress, s.Sys.Now())) {
+// commit sends offsets to their coordinators, and returns the problems.
+func (s *steward) commit(ctx context.Context, request wire.CopyOffsets, groups []mirror.Group) []string {
+	results := s.copyOffsets(ctx, s.mirror, request, groups)
+	for i, g := range results {
+		if g.Problem == "" {
+			s.delivered.Add(groups[i])
+		}
+	}
+	s.uncopied = s.delivered.Lacking(s.groups, s.topics())
+	return refusalsIn(results)
+}
+
+func refusalsIn(results []wire.MirroredGroup) (problems []string) {
+	for _, g := range results {
 		if g.Problem != "" {
 			problems = append(problems, fmt.Sprintf("the offsets of group %.300q cannot be committed here: %s", g.Group, g.Problem))
 		}
 	}
 	return problems
+}
+
+// tryOffsets returns the problems that a copy of the offsets for the holding topics would have. It writes nothing.
+func (s *steward) tryOffsets(ctx context.Context, source Source) []string {
+	groups, problems := readGroups(ctx, source, s.mirror, false)
+	partitions := make(map[string]int)
+	for _, t := range s.topics() {
+		if t.State == wire.MirrorHolding {
+			partitions[t.Name] = len(t.Partitions)
+		}
+	}
+	for i, g := range groups {
+		groups[i].Offsets = slices.DeleteFunc(g.Offsets, func(o wire.OffsetCommit) bool { return int(o.Partition) >= partitions[o.Topic] })
+	}
+	return append(problems, refusalsIn(s.copyOffsets(ctx, s.mirror, wire.CopyOffsets{Compare: true}, groups))...)
 }
 
 // promote promotes the holding topics, or returns what that waits for. It checks the source before and after the last
@@ -230,7 +260,10 @@ func (s *steward) promote(ctx context.Context, source Source) (waiting string) {
 		reached, waiting = s.promotion.Check(s.mirror, s.topics(), round.Survey, progress, asked, s.Sys.Now())
 		return waiting
 	}
-	if waiting := check(); waiting != "" {
+	switch waiting := check(); {
+	case s.promotion.Ready() && len(s.refusals) > 0:
+		return s.refusals[0]
+	case waiting != "":
 		return waiting
 	}
 	var problems []string
@@ -240,8 +273,9 @@ func (s *steward) promote(ctx context.Context, source Source) (waiting string) {
 		return waiting
 	}
 	holding := slices.DeleteFunc(s.topics(), func(t mirror.Local) bool { return t.State != wire.MirrorHolding })
-	if problems = append(problems, s.commit(ctx, &round, holding, progress)...); len(problems) > 0 {
-		return problems[0]
+	commits := round.Commits(holding, progress, s.Sys.Now())
+	if s.refusals = slices.Concat(problems, s.commit(ctx, wire.CopyOffsets{ReadAt: round.ReadAt}, commits)); len(s.refusals) > 0 {
+		return s.refusals[0]
 	}
 	if waiting := check(); waiting != "" {
 		return waiting

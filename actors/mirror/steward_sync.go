@@ -50,7 +50,7 @@ func (ms *Mirrors) syncTopics(ctx context.Context, m *mirror.Mirror, s *mirror.S
 
 // copyAccess copies the ACLs and quotas, and returns the problems.
 func (s *steward) copyAccess(ctx context.Context, source Source) []string {
-	if !s.Sys.Image.Load().CopiesAccess(s.mirror) {
+	if !s.mirror.CopiesAccess() {
 		return nil
 	}
 	command, err := readAccess(ctx, source, s.mirror)
@@ -59,7 +59,7 @@ func (s *steward) copyAccess(ctx context.Context, source Source) []string {
 		err = s.Controller.AskForError(ctx, command)
 	}
 	if err != nil {
-		return []string{"ACLs or quotas are not copied: " + mirror.Text(err)}
+		return []string{"ACLs or quotas do not follow the source: " + mirror.Text(err)}
 	}
 	return nil
 }

@@ -104,8 +104,8 @@ func (g *Group) commitOffset(t *turn, q *wire.CommitOffsets, o wire.OffsetCommit
 
 // storeOffset emits the record of an offset, and applies it.
 func (g *Group) storeOffset(t *turn, present wire.Topic, partition int32, v offsetValue) error {
-	if limit := min(g.config.MaxOffsetMetadataBytes, maxStringBytes); len(v.metadata) > limit {
-		return wire.Errorf(wire.OffsetMetadataTooLarge, "the metadata has %d bytes, at most %d are allowed", len(v.metadata), limit)
+	if err := g.checkMetadata(len(v.metadata)); err != nil {
+		return err
 	}
 	r := newOffsetRecord(g.id, present.Name, partition, v)
 	if t.size+len(r.Key)+len(r.Value) > maxTurnBytes {
@@ -128,6 +128,14 @@ func (g *Group) storeOffset(t *turn, present wire.Topic, partition int32, v offs
 	}
 	topic.checkDeleted(t.view)
 	g.offsets.nextExpiry = earlier(g.offsets.nextExpiry, time.UnixMilli(g.expiryOf(committed)))
+	return nil
+}
+
+// checkMetadata refuses the metadata of an offset if it is too large.
+func (g *Group) checkMetadata(bytes int) error {
+	if limit := min(g.config.MaxOffsetMetadataBytes, maxStringBytes); bytes > limit {
+		return wire.Errorf(wire.OffsetMetadataTooLarge, "the metadata has %d bytes, at most %d are allowed", bytes, limit)
+	}
 	return nil
 }
 

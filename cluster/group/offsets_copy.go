@@ -44,13 +44,22 @@ func (g *Group) copyOffset(t *turn, q *wire.CopyOffsets, o wire.OffsetCommit, re
 		pending = has(topic.pending, o.Partition)
 	}
 	at, copied := time.UnixMilli(c.committedAt), known && c.leaderEpoch == copiedEpoch
-	same := copied && c.offset == int64(o.Offset) && c.metadata() == o.Metadata
+	current := copied && !at.Before(q.Renew)
+	same := current && c.offset == int64(o.Offset) && c.metadata() == o.Metadata
+	stays := q.Missing && known && c.offset < int64(o.Offset)
+	if stays {
+		o.Offset, o.Metadata = wire.Offset(c.offset), c.metadata()
+	}
 	switch {
 	case pending, known && !copied && at.After(q.Since):
 		reply.Moved++
 	case same && (q.Compare || t.now.Sub(at) < g.config.OffsetsRetention/2):
 		reply.Copied++
-	case q.Compare, q.Missing && known, t.full(), copied && at.After(q.ReadAt) && at.Sub(t.now) < clockTolerance:
+	case q.Compare:
+		if err = g.checkMetadata(len(o.Metadata)); err == nil {
+			reply.Pending++
+		}
+	case stays && current, t.full(), copied && at.After(q.ReadAt) && at.Sub(t.now) < clockTolerance:
 		reply.Pending++
 	default:
 		err = g.storeOffset(t, present, o.Partition, offsetValue{

@@ -104,7 +104,7 @@ func (topic *topicOffsets) fetchedOffset(view wire.View, partition int32, stable
 	}
 	f.Offset = wire.Offset(c.offset)
 	f.LeaderEpoch = max(wire.LeaderEpoch(c.leaderEpoch), wire.NoEpoch) // see copiedEpoch
-	f.Metadata = c.metadata()
+	f.Metadata, f.Copied = c.metadata(), c.leaderEpoch == copiedEpoch
 	f.Committed, f.Pace = time.UnixMilli(c.committedAt), c.pace.wire()
 	return f
 }

@@ -17,6 +17,10 @@ import (
 // versionMirrors is the first metadata version with mirrors.
 const versionMirrors = 7
 
+// versionInheritedOffsets is the first metadata version in which a mirrored topic notes when it was taken over or promoted by
+// force, and which of its records were replaced.
+const versionInheritedOffsets = 8
+
 // Mirrors returns the mirrors, sorted by name. The caller must not change them.
 func (img *Image) Mirrors() []*mirror.Mirror { return img.mirrors }
 
@@ -179,7 +183,7 @@ func (e *mirrorEdit) raise(p partition, by wire.LeaderEpoch) wire.LeaderEpoch {
 // restart empties a partition at an offset.
 func (e *mirrorEdit) restart(t *topic, p partition, offset wire.Offset, env Env) {
 	state := &e.state(t).Partitions[p.number]
-	*state = mirror.Partition{RestartEpoch: e.raise(p, 1), RestartOffset: offset, Began: inMillis(env.Now), Skipped: state.Skipped}
+	*state = mirror.Partition{RestartEpoch: e.raise(p, 1), RestartOffset: offset, Began: inMillis(env.Now), Skipped: state.Skipped, Replaced: state.Replaced}
 }
 
 // promote makes topics writable, and adds them to the released ones of the next state of their mirror.

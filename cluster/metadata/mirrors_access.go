@@ -1,8 +1,9 @@
 package metadata
 
 import (
-	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/quota"
@@ -10,106 +11,186 @@ import (
 )
 
 // CopyAccess gives the cluster the ACLs and quotas of a mirror's source. It changes and deletes only those that the mirror
-// has created. The reply is an error or nil.
+// has seen at the source. The reply is nil, or an error that names what does not follow.
 type CopyAccess struct {
 	MirrorVersion
 	ACLs   []wire.ACL
 	Quotas []wire.QuotaEntry
 }
 
-// CopiesAccess reports whether a mirror copies ACLs or quotas. That ends when a promotion begins, because the operator
-// then shuts the producers out of the source.
-func (img *Image) CopiesAccess(m *mirror.Mirror) bool {
-	holds := func(t mirror.Local) bool { return t.State != wire.MirrorFollowing }
-	following := m.State == wire.MirrorFollowing && len(m.Released) == 0
-	return (m.ACLs || m.Quotas) && following && !slices.ContainsFunc(img.TopicsOfMirror(m.ID), holds)
-}
+// maxAccessProblems limits the problems in the reply to a CopyAccess.
+const maxAccessProblems = 5
 
 // Decide implements Command.
-func (c CopyAccess) Decide(img *Image, env Env) Decision {
+func (c CopyAccess) Decide(img *Image, _ Env) Decision {
 	m, err := c.find(img)
-	if err != nil || !img.CopiesAccess(m) {
+	if err != nil || !m.CopiesAccess() {
 		return refused(err)
 	}
-	next := *m
-	var acls, quotas []Record
-	var aclErr, quotaErr error
-	if m.ACLs {
-		acls, aclErr = c.copyACLs(img, env, &next)
+	a := c.copyTo(img, m, m.Reverse)
+	d := Decision{Records: a.records}
+	if len(a.records) > 0 || a.adopts {
+		d.Records = append(d.Records, &MirrorChanged{Mirror: a.next})
 	}
-	if m.Quotas {
-		quotas, quotaErr = c.copyQuotas(img, &next)
+	if more := len(a.problems) - maxAccessProblems; more > 0 {
+		a.problems = append(a.problems[:maxAccessProblems], fmt.Sprintf("and %d more", more))
 	}
-	d := Decision{Records: slices.Concat(acls, quotas), Reply: cmp.Or(aclErr, quotaErr)}
-	if len(d.Records) > 0 {
-		d.Records = append(d.Records, &MirrorChanged{Mirror: next})
+	if len(a.problems) > 0 {
+		d.Reply = wire.Errorf(wire.InvalidRequest, "%s", strings.Join(a.problems, "; "))
 	}
 	return d
 }
 
-// copyACLs leaves out an ACL that this cluster refuses. If such an ACL denies something, it changes nothing, since the
-// others would allow too much.
-func (c CopyAccess) copyACLs(img *Image, env Env, next *mirror.Mirror) (_ []Record, refusal error) {
-	creation := CreateACLs{ACLs: c.ACLs}.Decide(img, env)
-	wanted := make(map[wire.ACL]bool, len(c.ACLs))
-	for i, err := range creation.Reply.([]error) {
-		if wanted[c.ACLs[i]] = true; err == nil {
-			continue
-		}
-		refusal = wire.Errorf(wire.InvalidRequest, "an ACL of %.300q for %.300q is refused: %s", c.ACLs[i].Principal, c.ACLs[i].Name, mirror.Text(err))
-		if c.ACLs[i].Permission != wire.PermissionAllow {
-			return nil, refusal
-		}
-	}
-	change := new(ACLsChanged)
-	if len(creation.Records) > 0 {
-		change = creation.Records[0].(*ACLsChanged)
-	}
-	own := slices.Clone(change.Added)
-	for _, acl := range next.OwnACLs {
-		switch {
-		case !img.acls.Has(acl):
-		case wanted[acl]:
-			own = append(own, acl)
-		default:
-			change.Removed = append(change.Removed, acl)
-		}
-	}
-	if next.OwnACLs = own; len(change.Added)+len(change.Removed) == 0 {
-		return nil, refusal
-	}
-	return []Record{change}, refusal
+// Differences describes in what the clusters would still differ after the command. The mirror need not exist yet.
+func (c CopyAccess) Differences(img *Image, m *mirror.Mirror) []string {
+	return c.copyTo(img, m, true).problems
 }
 
-func (c CopyAccess) copyQuotas(img *Image, next *mirror.Mirror) (records []Record, refusal error) {
-	before := next.OwnQuotas
-	owned, wanted := make(map[quotaKey]bool, len(before)), make(map[quotaKey]bool, len(c.Quotas))
-	for _, entity := range before {
-		owned[keyOf(entity)] = true
+// accessCopy is the state of CopyAccess.Decide.
+type accessCopy struct {
+	img  *Image
+	next mirror.Mirror
+	// strict makes a problem of each ACL and quota that only this cluster has. The source of a reverse mirror has had them too,
+	// and may have deleted them while this cluster was down.
+	strict bool
+
+	records  []Record
+	adopts   bool // the mirror owns an ACL or a quota that it did not own before
+	problems []string
+}
+
+func (c CopyAccess) copyTo(img *Image, m *mirror.Mirror, strict bool) *accessCopy {
+	a := &accessCopy{img: img, next: *m, strict: strict}
+	if m.ACLs {
+		a.copyACLs(c.ACLs)
 	}
-	next.OwnQuotas = nil
-	for _, entry := range c.Quotas {
-		entity, values, err := validQuotas(entry)
-		present := img.quotas.Of(entity)
-		switch key := keyOf(entity); {
-		case err != nil:
-			refusal = wire.Errorf(wire.InvalidRequest, "a quota is refused: %s", mirror.Text(err))
-		case wanted[key], len(present) > 0 && !owned[key]:
-		case len(present) == 0 && img.quotas.Len()+len(records) >= maxQuotas:
-			refusal = wire.Errorf(wire.PolicyViolation, "a cluster can have quotas for at most %d entities", maxQuotas)
+	if m.Quotas {
+		a.copyQuotas(c.Quotas)
+	}
+	return a
+}
+
+func (a *accessCopy) problem(format string, args ...any) {
+	a.problems = append(a.problems, fmt.Sprintf(format, args...))
+}
+
+// newACLs leaves out an ACL that this cluster refuses. If such an ACL denies something, the result is false, since the
+// others would allow too much.
+func (a *accessCopy) newACLs(source []wire.ACL) (changes []mirror.ACLChange, ok bool) {
+	creation, ok := CreateACLs{ACLs: source}.Decide(a.img, Env{}), true
+	for i, err := range creation.Reply.([]error) {
+		switch {
+		case err == nil:
+		case source[i].Permission == wire.PermissionAllow:
+			a.problem("the ACL (%.300s) is refused: %s", source[i], mirror.Text(err))
 		default:
-			wanted[key], next.OwnQuotas = true, append(next.OwnQuotas, entity)
-			if !slices.Equal(present, values) {
-				records = append(records, &QuotasChanged{Entity: entity, Values: values})
+			a.problem("no ACL follows, because the ACL (%.300s) is refused: %s", source[i], mirror.Text(err))
+			ok = false
+		}
+	}
+	for _, r := range creation.Records {
+		for _, acl := range r.(*ACLsChanged).Added {
+			changes = append(changes, mirror.ACLChange{ACL: acl})
+		}
+	}
+	return changes, ok
+}
+
+func (a *accessCopy) copyACLs(source []wire.ACL) {
+	changes, ok := a.newACLs(source)
+	if !ok {
+		return
+	}
+	var moved mirror.Moved
+	for _, t := range a.img.TopicsOfMirror(a.next.ID) {
+		if t.State != wire.MirrorFollowing {
+			moved = append(moved, t.Name)
+		}
+	}
+	var ofMirrors []wire.ACL
+	for _, m := range a.img.mirrors {
+		ofMirrors = append(ofMirrors, m.OwnACLs...)
+	}
+	present, wanted, owned, copied := a.img.acls.All(), aclSet(source), aclSet(a.next.OwnACLs), aclSet(ofMirrors)
+	for _, acl := range present {
+		switch {
+		case wanted[acl]:
+			a.adopts, owned[acl] = a.adopts || !owned[acl], true
+		case owned[acl]:
+			changes = append(changes, mirror.ACLChange{ACL: acl, Removed: true})
+		case a.strict && !copied[acl] && !moved.Owns(acl):
+			a.problem("only this cluster has the ACL (%.300s): revoke it here, or add it at the source", acl)
+		}
+	}
+	follow, withheld := moved.Divide(changes)
+	for _, c := range withheld {
+		a.problem("only one cluster has the ACL (%.300s), which may concern the clients of promoted topics: "+
+			"repeat the source's change here, or replace the mirror without --acls", c.ACL)
+	}
+	change := new(ACLsChanged)
+	for _, c := range follow {
+		if owned[c.ACL] = !c.Removed; c.Removed {
+			change.Removed = append(change.Removed, c.ACL)
+		} else {
+			change.Added = append(change.Added, c.ACL)
+		}
+	}
+	if len(follow) > 0 {
+		a.records = append(a.records, change)
+	}
+	a.next.OwnACLs = slices.Concat(slices.DeleteFunc(present, func(acl wire.ACL) bool { return !owned[acl] }), change.Added)
+}
+
+func aclSet(acls []wire.ACL) map[wire.ACL]bool {
+	set := make(map[wire.ACL]bool, len(acls))
+	for _, acl := range acls {
+		set[acl] = true
+	}
+	return set
+}
+
+func (a *accessCopy) copyQuotas(source []wire.QuotaEntry) {
+	owned, copied, wanted := make(map[quotaKey]bool), make(map[quotaKey]bool), make(map[quotaKey]bool)
+	for _, m := range a.img.mirrors {
+		for _, entity := range m.OwnQuotas {
+			if m.ID == a.next.ID {
+				owned[keyOf(entity)] = true
+			} else {
+				copied[keyOf(entity)] = true
 			}
 		}
 	}
-	for _, entity := range before {
-		if !wanted[keyOf(entity)] {
-			records = append(records, &QuotasChanged{Entity: entity})
+	a.next.OwnQuotas = nil
+	for _, entry := range source {
+		entity, values, err := validQuotas(entry)
+		key, present := keyOf(entity), a.img.quotas.Of(entity)
+		differs := !slices.Equal(present, values)
+		foreign := len(present) > 0 && !owned[key] && (copied[key] || differs && !a.next.Reverse)
+		switch {
+		case err != nil:
+			a.problem("a quota is refused for %.300s: %s", entry.Entity, mirror.Text(err))
+			continue
+		case wanted[key], foreign && !differs:
+		case foreign:
+			a.problem("this cluster has other quotas for %.300s: delete them here, and those of the source follow", entity)
+		case len(present) == 0 && a.img.quotas.Len()+len(a.records) >= maxQuotas:
+			a.problem("a quota is refused for %.300s: a cluster can have quotas for at most %d entities", entity, maxQuotas)
+		default:
+			if a.adopts, a.next.OwnQuotas = a.adopts || !owned[key], append(a.next.OwnQuotas, entity); differs {
+				a.records = append(a.records, &QuotasChanged{Entity: entity, Values: values})
+			}
+		}
+		wanted[key] = true
+	}
+	for _, entry := range a.img.quotas.All() {
+		switch key := keyOf(entry.Entity); {
+		case wanted[key]:
+		case owned[key]:
+			a.records = append(a.records, &QuotasChanged{Entity: entry.Entity})
+		case a.strict && !copied[key]:
+			a.problem("only this cluster has quotas for %.300s: delete them here, or set them at the source", entry.Entity)
 		}
 	}
-	return records, refusal
 }
 
 // validQuotas returns an entry in the form that the image has.

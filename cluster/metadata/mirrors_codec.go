@@ -61,7 +61,14 @@ func (f *codec) mirroredTopic(t *mirror.Topic) {
 			number(f, &p.Skipped)
 			text(f, &p.Stop.Why)
 			f.bool(&p.Stop.Differs, &p.Stop.Unreadable, &p.Overdue)
+			if f.includes(p.Stop.From != 0 || !p.Replaced.At.IsZero()) {
+				number(f, &p.Stop.From, &p.Replaced.From)
+				f.moment(&p.Replaced.At)
+			}
 		})
+		if f.includes(!t.TakenOver.IsZero() || !t.Forced.IsZero()) {
+			f.moment(&t.TakenOver, &t.Forced)
+		}
 	})
 }
 
@@ -144,6 +151,9 @@ func (c *InterruptMirror) fields(f *codec) {
 		number(f, &i.End, &i.Restart)
 		text(f, &i.Stop.Why)
 		f.bool(&i.Stop.Differs, &i.Stop.Unreadable)
+		if f.includes(i.Stop.From != 0) {
+			number(f, &i.Stop.From)
+		}
 	})
 }
 

@@ -62,7 +62,15 @@ func (c CreateMirror) Mirror(img *Image) (*mirror.Mirror, error) {
 	}
 	next := *old
 	next.MirrorConfig, next.Login, next.Version = c.Config, c.Login, old.Version+1
+	if c.Replace {
+		next.Released = releasedWithout(&next, func(name string) bool { return img.topicByName(name) == nil })
+	}
 	return &next, nil
+}
+
+// releasedWithout returns the released names of a mirror, without those that it selects again.
+func releasedWithout(m *mirror.Mirror, again func(name string) bool) (names []string) {
+	return append(names, slices.DeleteFunc(slices.Clone(m.Released), again)...)
 }
 
 // Validate checks what does not depend on the source.
@@ -120,7 +128,12 @@ func (c ChangeMirror) Decide(img *Image, env Env) Decision {
 			}
 		})
 	case c.Action == wire.MirrorRestart && c.Offset >= 0:
-		c.eachStopped(topics, func(t *topic, p partition) { e.restart(t, p, c.Offset, env) })
+		c.eachStopped(topics, func(t *topic, p partition) {
+			if state := &e.state(t).Partitions[p.number]; img.metadataVersion() >= versionInheritedOffsets {
+				state.Replaced = state.Replaced.After(state.Stop, inMillis(env.Now))
+			}
+			e.restart(t, p, c.Offset, env)
+		})
 	case c.Action == wire.MirrorPromote && old.Paused:
 		return refused(wire.Errorf(wire.InvalidRequest, "mirror %s is paused: resume it first, or promote it with --force", old.Name))
 	case c.Action == wire.MirrorPromote:
@@ -129,6 +142,7 @@ func (c ChangeMirror) Decide(img *Image, env Env) Decision {
 		e.setState(&next, topics, wire.MirrorFollowing, true)
 	case c.Action == wire.MirrorForce:
 		e.promote(&next, topics)
+		e.noteForced(img, topics, env)
 		e.setState(&next, nil, wire.MirrorPromoted, all)
 	case c.Action == wire.MirrorDelete && all:
 		return c.delete(img, env, old, topics)
@@ -153,6 +167,16 @@ func (img *Image) readOnlyTopics(m *mirror.Mirror, names []string) (topics []*to
 		}
 	}
 	return topics, nil
+}
+
+// noteForced stores the time of a forced promotion.
+func (e *mirrorEdit) noteForced(img *Image, topics []*topic, env Env) {
+	if img.metadataVersion() < versionInheritedOffsets {
+		return
+	}
+	for _, t := range topics {
+		e.state(t).Forced = inMillis(env.Now)
+	}
 }
 
 // setState gives topics a state, and perhaps the topics that the mirror adds later.

@@ -34,6 +34,9 @@ func (c InterruptMirror) Decide(img *Image, env Env) Decision {
 		if i.Stop.Why != "" {
 			state.Stop = i.Stop
 			state.Stop.Why = shortFailure(i.Stop.Why)
+			if img.metadataVersion() < versionInheritedOffsets {
+				state.Stop.From = 0
+			}
 			continue
 		}
 		if begun := i.End > state.RestartOffset || !state.CaughtUp.At.IsZero(); begun {

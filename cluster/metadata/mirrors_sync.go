@@ -44,7 +44,7 @@ func NewSourceTopic(t *mirror.SourceTopic) (s SourceTopic, omitted []string, _ e
 		}
 	}
 	for _, name := range mirror.CopiedKeys() {
-		value, given := t.Settings[name]
+		value, given := t.Setting(name)
 		if !given {
 			continue
 		}
@@ -77,6 +77,9 @@ func (c SyncMirror) Decide(img *Image, env Env) Decision {
 		}
 	}
 	d := s.decision()
+	if s.mirror != m {
+		d.Records = append(d.Records, &MirrorChanged{Mirror: *s.mirror})
+	}
 	d.Reply = reply
 	return d
 }
@@ -112,6 +115,8 @@ func (s *mirrorSync) topic(source *SourceTopic) error {
 		return wire.Errorf(wire.InvalidRequest, "a leader epoch at the source is above %d", mirror.MaxSourceEpoch)
 	case own && t.mirror.SourceID == source.ID:
 		return s.update(t, source, false)
+	case t == nil && !s.mirror.Selects(source.Name) && s.mirror.Covers(source.Name) && !s.img.WasDeleted(source.ID):
+		return s.createAgain(source)
 	case own || !s.mirror.Selects(source.Name): // the partitions of a topic that was created again say so themselves
 		return nil
 	case t == nil:
@@ -162,6 +167,18 @@ func (s *mirrorSync) create(source *SourceTopic) error {
 	return nil
 }
 
+// createAgain mirrors a new topic of the source that has the name of a promoted and deleted one.
+func (s *mirrorSync) createAgain(source *SourceTopic) error {
+	if err := s.create(source); err != nil {
+		return err
+	}
+	next := *s.mirror
+	next.Released = releasedWithout(&next, func(name string) bool { return name == source.Name })
+	next.Version++
+	s.mirror = &next
+	return nil
+}
+
 // begin makes a topic one of the mirror.
 func (s *mirrorSync) begin(t *topic, source *SourceTopic) {
 	*s.state(t) = mirror.Topic{Mirror: s.mirror.ID, MirrorName: s.mirror.Name, SourceID: source.ID, State: s.mirror.State}
@@ -182,7 +199,9 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		s.records = append(s.records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: set})
 	}
 	if takeOver {
-		s.begin(t, source)
+		if s.begin(t, source); s.img.metadataVersion() >= versionInheritedOffsets {
+			s.state(t).TakenOver = inMillis(s.env.Now)
+		}
 	}
 	for number := range min(t.partitions, int32(len(source.Partitions))) {
 		p, _ := t.partition(number)
@@ -191,7 +210,7 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		case takeOver:
 			state, before := s.state(t), t.mirror.Partition(number)
 			state.Partitions = append(state.Partitions, mirror.Partition{
-				RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset,
+				RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset, Replaced: before.Replaced,
 				Began: inMillis(s.env.Now), OwnBelow: s.raise(p, max(step, 1)), Overdue: true, // this cluster may have been down for any time
 			})
 		case s.becomesOverdue(t, number, set):

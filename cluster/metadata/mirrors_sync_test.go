@@ -68,6 +68,18 @@ func TestPromotedTopicIsNotMirroredAgain(t *testing.T) {
 	c.ignores("survey after the deletion", c.sync(atSource("t", 3)))
 }
 
+func TestNameOfDeletedPromotedTopicIsMirroredForNewTopicOrAfterReplace(t *testing.T) {
+	c, fresh, replace := newMirroring(t), atSource("t", 1), createOld()
+	fresh.ID, replace.Replace = wire.TopicID{99}, true
+	c.expect(action(wire.MirrorForce, "t", "u"), "")
+	c.do(DeleteTopics{[]wire.TopicRef{{Name: "t"}, {Name: "u"}}})
+	c.expect(c.sync(fresh, atSource("u", 2)), "")
+	c.equal("id of the new topic, and released names", []any{c.state("t").SourceID, c.old().Released}, []any{fresh.ID, []string{"u"}})
+	c.expect(replace, "")
+	c.expect(c.sync(atSource("u", 2)), "")
+	c.equal("state after the replacement", c.state("u").State, wire.MirrorFollowing)
+}
+
 func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
 	c := newMirroring(t)
 	source, tiered := atSource("v", 3), atSource("w", 1)

@@ -6,6 +6,9 @@
 //
 //	mirror.go      a mirror, and what it selects
 //	topic.go       the state of a mirrored topic, and what its replicas do differently
+//	offsets.go     where a group continues with an offset from before the promotion
+//	access.go      which ACLs follow once some topics are promoted
+//	settings.go    the settings of topics that follow
 //	source.go      what the rules learn from the source
 //
 // Invariants:
@@ -14,6 +17,7 @@
 //   - No record between the start and the end is missing, unless the source's compaction has removed it. A partition
 //     that could keep a deleted value, or that has records which the source lacks, stops.
 //   - No copied offset of a group is ahead of its records, and none replaces an offset that was committed here.
+//   - A group that continues at its offset repeats records at worst.
 //   - A planned promotion loses nothing. A forced one needs nothing from the source.
 //   - Local leader epochs are above the source's, and the producer ids of the two clusters differ.
 package mirror

@@ -23,10 +23,11 @@ type Mirror struct {
 
 	// State is the state of new topics. It changes with the promotion of all topics.
 	State wire.MirrorState
-	// Released has the names of the promoted topics, sorted. They are not mirrored again after their deletion.
+	// Released has the names of the promoted topics, sorted. After its deletion here, such a topic is mirrored again
+	// only if the source has a new topic with its name, or if the operator replaces the mirror.
 	Released []string
 
-	// The mirror changes and deletes only the ACLs and quotas that it has created.
+	// The mirror changes and deletes only the ACLs and quotas that it has seen at the source.
 	OwnACLs   []wire.ACL
 	OwnQuotas []wire.QuotaEntity
 }
@@ -34,7 +35,12 @@ type Mirror struct {
 // Selects reports whether a topic of the source is to be mirrored.
 func (m *Mirror) Selects(topic string) bool {
 	_, released := slices.BinarySearch(m.Released, topic)
-	if released || m.State == wire.MirrorPromoted || wire.IsInternalTopic(topic) || matchesAny(m.ExcludeTopics, topic) {
+	return !released && m.Covers(topic)
+}
+
+// Covers is like Selects, but is also true for a topic that was promoted while the mirror goes on.
+func (m *Mirror) Covers(topic string) bool {
+	if m.State == wire.MirrorPromoted || wire.IsInternalTopic(topic) || matchesAny(m.ExcludeTopics, topic) {
 		return false
 	}
 	if strings.HasPrefix(topic, "__") { // such as __remote_log_metadata, which only the source's brokers can use
@@ -85,15 +91,3 @@ func matches(pattern, name string) bool {
 	}
 	return ok && name == ""
 }
-
-// copiedKeys are the settings that decide which records a topic accepts and keeps. Those about replicas and disks belong
-// to each cluster.
-var copiedKeys = []string{
-	"cleanup.policy", "compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
-	"delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.after.max.ms",
-	"message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
-	"retention.bytes", "retention.ms", "segment.bytes", "segment.ms",
-}
-
-// CopiedKeys returns the settings of topics that a mirror copies, sorted. The caller must not change the result.
-func CopiedKeys() []string { return copiedKeys }

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -25,12 +26,22 @@ type Promotion struct {
 	ends       map[wire.TopicPartition]wire.Offset
 	quietSince time.Time
 	busy       string // partition that has grown last
+
+	firstEnds map[wire.TopicPartition]wire.Offset // of the source, when the hold began
+	ready     bool
 }
+
+// maxBehind is the lag up to which producers can move. They wait that long, and give up after two minutes by default.
+const maxBehind = 30 * time.Second
+
+// Ready reports whether the last Check has found nothing to wait for but the producers at the source.
+func (p *Promotion) Ready() bool { return p.ready }
 
 // Check takes a survey with bounds, which was begun at the time "asked", and the progress after it. It returns all
 // partitions of the holding topics if they can be promoted, and otherwise what the promotion waits for.
 func (p *Promotion) Check(m *Mirror, topics []Local, s *Survey, progress Progress, asked, now time.Time) (all []Reached, waiting string) {
-	var reasons []string
+	var reason, hindrance string
+	p.ready = false
 	mirrored := make(map[string]bool, len(topics))
 	for _, t := range topics {
 		if mirrored[t.Name] = true; t.State != wire.MirrorHolding {
@@ -47,20 +58,27 @@ func (p *Promotion) Check(m *Mirror, topics []Local, s *Survey, progress Progres
 			p.observe(t, i, &source.Partitions[i], now)
 			report := progress.Of(t, i)
 			if why := incomplete(&t.Partitions[i], &source.Partitions[i], report); why != "" {
-				reasons = append(reasons, fmt.Sprintf("%s/%d %s", t.Name, i, why))
+				why = fmt.Sprintf("%s/%d %s", t.Name, i, why)
+				if reason = cmp.Or(reason, why); !p.keepsUp(&t.Partitions[i], &source.Partitions[i], report) {
+					hindrance = cmp.Or(hindrance, why)
+				}
 				continue
 			}
 			all = append(all, Reached{report.TopicPartition, report.LeaderEpoch, Mark{asked, report.End}})
 		}
 	}
 	missing := slices.IndexFunc(s.Topics, func(t SourceTopic) bool { return m.Selects(t.Name) && !mirrored[t.Name] })
+	if m.State == wire.MirrorHolding && missing >= 0 {
+		hindrance = fmt.Sprintf("topic %s of the source is not mirrored", s.Topics[missing].Name)
+	}
+	p.ready = hindrance == ""
 	switch quiet := asked.Sub(p.quietSince) >= QuietTime; {
-	case m.State == wire.MirrorHolding && missing >= 0:
-		return nil, fmt.Sprintf("topic %s of the source is not mirrored", s.Topics[missing].Name)
+	case !p.ready:
+		return nil, hindrance
 	case !quiet && p.busy != "":
 		return nil, fmt.Sprintf("%s has got records at the source in the last %s: stop its producers", p.busy, QuietTime)
-	case len(reasons) > 0:
-		return nil, reasons[0]
+	case reason != "":
+		return nil, reason
 	case !quiet:
 		return nil, fmt.Sprintf("the source has to get no records for %s", QuietTime)
 	}
@@ -80,9 +98,18 @@ func (p *Promotion) observe(t Local, partition int, s *SourcePartition, now time
 	case known:
 		p.busy = fmt.Sprintf("%s/%d", t.Name, partition)
 	case p.ends == nil:
-		p.ends = make(map[wire.TopicPartition]wire.Offset)
+		p.ends, p.firstEnds = make(map[wire.TopicPartition]wire.Offset), map[wire.TopicPartition]wire.Offset{tp: s.End}
+	default:
+		p.firstEnds[tp] = s.End
 	}
 	p.ends[tp], p.quietSince = s.End, now
+}
+
+// keepsUp reports whether a partition will be complete soon after its producers have stopped. A transaction that has been
+// open since the hold began may hang.
+func (p *Promotion) keepsUp(state *Partition, s *SourcePartition, report *wire.PulledPartition) bool {
+	runs := state.Stop.Why == "" && s.Err == nil && agrees(report, s) && report.Problem == ""
+	return runs && report.Behind <= maxBehind && report.LastStable >= p.firstEnds[report.TopicPartition]
 }
 
 // incomplete returns why the committed log of a partition is not known to equal the source's, or "".
@@ -96,12 +123,41 @@ func incomplete(state *Partition, s *SourcePartition, p *wire.PulledPartition) s
 		return "has an open transaction at the source"
 	case p == nil:
 		return "has no leader here that answers"
+	case p.End != s.End && p.Problem != "":
+		return "is not being copied: " + p.Problem
 	case p.End != s.End:
 		return fmt.Sprintf("ends at offset %d at the source, and at %d here", s.End, p.End)
 	case !agrees(p, s):
 		return "is not compared with the source yet"
 	}
 	return ""
+}
+
+// Unfollowed describes the topics of a survey whose records are not copied because of a promotion. It takes all topics of
+// the mirror.
+func (m *Mirror) Unfollowed(topics []Local, s *Survey) (problems []string) {
+	const replace = `"troupe mirror create --replace"`
+	named := byName(topics)
+	for _, source := range s.Topics {
+		var why string
+		switch t := named[source.Name]; {
+		case source.Err != nil || t.ReadOnly() || m.Selects(source.Name):
+		case t.Topic != nil && !t.Promoted.IsZero() && Grown(t, s) > 0:
+			why = fmt.Sprintf("has got %d more offsets at the source since its promotion, and they are not copied: "+
+				"stop the producers there, or delete this mirror if the source now follows this cluster", Grown(t, s))
+		case !m.Covers(source.Name):
+		case t.Topic == nil:
+			why = "is not copied, because it was promoted and then deleted here: " + replace + " copies it again, unless you exclude it"
+		case t.SourceID != source.ID:
+			why = "was created again at the source, and is not copied: delete the promoted topic here, or exclude it with " + replace
+		case t.Promoted.IsZero():
+			why = "was promoted by force, and no longer follows the source: exclude it with " + replace + ", or delete it here"
+		}
+		if why != "" {
+			problems = append(problems, "topic "+source.Name+" "+why)
+		}
+	}
+	return problems
 }
 
 // Grown returns the number of offsets that the source has got after the planned promotion of a topic.

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -69,4 +70,45 @@ func TestGrownCountsOffsetsAfterPromotion(t *testing.T) {
 	s.addPartition()
 	equal(t, "growth with a new partition", Grown(s.topics[0], s.survey), 28)
 	equal(t, "growth of a deleted topic", Grown(s.topics[0], &Survey{}), 0)
+}
+
+func TestPromotionAsksProducersToStopOnlyIfNothingElseHindersIt(t *testing.T) {
+	const stop = "stop its producers"
+	for waiting, change := range map[string]func(*scene){
+		stop:                     func(s *scene) { s.source.LastStable = 25 },
+		"open transaction":       func(s *scene) { s.source.LastStable, s.report.LastStable = 19, 19 },
+		"and at 20 here":         func(s *scene) { s.report.Behind = time.Minute },
+		"copied: no answer":      func(s *scene) { s.report.Problem = "no answer" },
+		"no leader here":         func(s *scene) { s.progress = nil },
+		"u of the source is not": (*scene).addTopic,
+	} {
+		s, p := newScene(), new(Promotion)
+		s.check(p, 0)
+		s.source.LastStable, s.source.End = 30, 30
+		change(s)
+		_, why := s.check(p, time.Second)
+		says(t, "waiting", why, waiting)
+		equal(t, waiting+": ready", p.Ready(), waiting == stop)
+	}
+}
+
+func TestPromotedTopicThatSourceStillUsesIsNamed(t *testing.T) {
+	for _, tc := range []struct {
+		change func(*scene)
+		want   string
+	}{
+		{func(s *scene) { s.source.End = 12 }, ""},
+		{func(*scene) {}, "has got 8 more offsets"},
+		{func(s *scene) { s.promote(time.Time{}) }, "promoted by force"},
+		{func(s *scene) { s.survey.Topics[0].ID = localID }, "created again"},
+		{func(s *scene) { s.topics = nil }, "deleted here"},
+		{func(s *scene) { s.topics, s.mirror.ExcludeTopics = nil, []string{"t"} }, ""},
+		{func(s *scene) { s.promote(time.Time{}); s.mirror.State = wire.MirrorPromoted }, ""},
+	} {
+		s := newScene()
+		s.promote(start)
+		s.mirror.Released = []string{"t"}
+		tc.change(s)
+		says(t, "problems", strings.Join(s.mirror.Unfollowed(s.topics, s.survey), ";"), tc.want)
+	}
 }

@@ -16,6 +16,14 @@ type Local struct {
 	*Topic
 }
 
+func byName(topics []Local) map[string]Local {
+	named := make(map[string]Local, len(topics))
+	for _, t := range topics {
+		named[t.Name] = t
+	}
+	return named
+}
+
 // Progress has the reports of the local leaders, in their present leader epochs.
 type Progress map[wire.TopicPartition]*wire.PulledPartition
 
@@ -100,14 +108,11 @@ func (r *Round) Outdated(later *Survey) bool {
 // Commits returns the offsets to commit. It lowers those that are ahead of their records, and leaves out those of logs
 // that may differ from the source.
 func (r *Round) Commits(topics []Local, progress Progress, now time.Time) (commits []Group) {
-	byName := make(map[string]Local, len(topics))
-	for _, t := range topics {
-		byName[t.Name] = t
-	}
+	named := byName(topics)
 	for _, g := range r.Groups {
 		var offsets []wire.OffsetCommit
 		for _, o := range g.Offsets {
-			t := byName[o.Topic]
+			t := named[o.Topic]
 			if limit := r.limit(t, int(o.Partition), progress, now); limit != wire.NoOffset && o.Offset >= 0 {
 				o.TopicID, o.Offset, o.LeaderEpoch = t.ID, min(o.Offset, limit), wire.NoEpoch
 				offsets = append(offsets, o)

@@ -20,7 +20,7 @@ type SourceTopic struct {
 	Partitions []SourcePartition // by number
 	Err        error             // why the id or the partitions are unknown
 
-	Settings    map[string]string // values in force of CopiedKeys; nil if they were not asked for
+	Settings    map[string]string // values in force of SourceKeys; nil if they were not asked for
 	SettingsErr error
 }
 

@@ -15,6 +15,10 @@ type Topic struct {
 	State      wire.MirrorState
 	Promoted   time.Time   // time of a planned promotion; zero after a forced one
 	Partitions []Partition // lacks the partitions that were added after the promotion
+
+	// These times tell the offsets of groups apart (offsets.go). They are zero before metadata version 8.
+	TakenOver time.Time // when a reverse mirror made the topic read-only; or zero
+	Forced    time.Time // time of a forced promotion; or zero
 }
 
 // Partition is the state of a mirrored partition.
@@ -29,6 +33,7 @@ type Partition struct {
 	PromotedEpoch wire.LeaderEpoch // begins at the promotion offset; 0 before the promotion
 	CaughtUp      Mark             // noted from time to time, and at a planned promotion
 	Stop          Stop
+	Replaced      Replacement
 
 	// Overdue means that the source may have removed deletions which are not copied, whatever delete.retention.ms is by
 	// now. It ends when the partition has caught up.
@@ -44,7 +49,8 @@ type Mark struct {
 // Stop says why a partition is not copied until an operator acts. It is zero while the partition runs.
 type Stop struct {
 	Why     string
-	Differs bool // the source may have other records at some offsets of the log
+	Differs bool        // the source may have other records at some offsets of the log
+	From    wire.Offset // with Differs: no lower offset differs
 	// Unreadable means that a batch could not be copied, which another leader of the source may mend. No other stop ends
 	// without a restart, since compaction and retention remove the evidence for it.
 	Unreadable bool

@@ -103,7 +103,7 @@ func (c *Client) describeConfigs(ctx context.Context, address string, topics []m
 	q := &kmsg.DescribeConfigsRequest{}
 	for _, t := range topics {
 		q.Resources = append(q.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: mirror.CopiedKeys(),
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: mirror.SourceKeys(),
 		})
 	}
 	a, err := ask[*kmsg.DescribeConfigsResponse](ctx, c, address, q)
@@ -128,9 +128,9 @@ func settingsOf(r *kmsg.DescribeConfigsResponseResource) (map[string]string, err
 	if r.ErrorCode != 0 {
 		return nil, errorOf(r.ErrorCode)
 	}
-	settings := make(map[string]string, len(mirror.CopiedKeys()))
+	settings := make(map[string]string, len(mirror.SourceKeys()))
 	for _, setting := range r.Configs {
-		if setting.Value != nil && slices.Contains(mirror.CopiedKeys(), setting.Name) {
+		if setting.Value != nil && slices.Contains(mirror.SourceKeys(), setting.Name) {
 			settings[setting.Name] = *setting.Value
 		}
 	}

@@ -40,8 +40,8 @@ func newMirrorPromote(std streams, bootstrap *string) *cobra.Command {
 		Use:   "promote NAME [TOPIC...]",
 		Short: "Make mirrored topics writable, once everything is copied",
 		Long: `Promote makes some or all topics of a mirror ordinary topics. This cannot be undone. First the topics hold: producers
-that have moved here wait and retry. Stop the producers at the source, or move them. Once the source has got no record
-for 4 seconds and everything is copied, the topics become writable together. No record is lost.
+that have moved here wait and retry. When the command says "ready", stop the producers at the source, or move them. Once
+the source has got no record for 4 seconds and everything is copied, the topics become writable together. No record is lost.
 
 The brokers do the work, so the hold goes on after Ctrl-C and after --timeout. --cancel ends it. After a promotion
 without TOPIC, the mirror adds no more topics.
@@ -112,7 +112,7 @@ func (p *promotion) planned(ctx context.Context, c *client.Client, m *client.Mir
 	if err := p.change(ctx, c, wire.MirrorPromote); err != nil {
 		return fmt.Errorf("%w; \"troupe mirror status\" shows whether the topics hold", err)
 	}
-	note(ctx, "the topics hold: stop their producers at the source, or move them here")
+	note(ctx, "the topics hold")
 	err := p.await(ctx, func(ctx context.Context) (*client.MirrorStatus, error) {
 		return describeMirror(ctx, c, p.name, p.topics)
 	})
@@ -131,7 +131,7 @@ func (p *promotion) planned(ctx context.Context, c *client.Client, m *client.Mir
 func (p *promotion) await(ctx context.Context, status func(context.Context) (*client.MirrorStatus, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	waiting, held := "the source is not checked yet", p.std.now()
+	waiting, held, ready := "the source is not checked yet", p.std.now(), false
 	shown := startTransfer(p.std, "waiting: "+waiting, pollSilence)
 	defer shown.end()
 	ticker := time.NewTicker(promotionPoll)
@@ -156,6 +156,10 @@ func (p *promotion) await(ctx context.Context, status func(context.Context) (*cl
 			waiting = printable(cmp.Or(m.Waiting, waiting))
 			shown.set(cut("waiting: "+waiting, terminalWidth(p.std.err)-1))
 			shown.warn("problem", m.Problems...)
+			if m.Waiting != "" && !m.Hindered && !ready {
+				ready = true
+				shown.report("ready: stop the producers at the source, or move them here")
+			}
 		}
 		select {
 		case <-ticker.C:
@@ -212,6 +216,7 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 	}
 	remarks = slices.Concat(remarks, labelled("first copy not done", joinNames(unfinished)),
 		labelled("group offsets", offsetsAge(m, p.std.now())+"; groups repeat what they have read after the copied offsets"),
+		labelled("may skip records", uncopiedGroups(m)...),
 		labelled("stopped", partitionProblems(topics, true)...), labelled("problem", m.Problems...))
 	if err := writeTables(p.std.out, losses, table{rows: remarks}); err != nil {
 		return err
@@ -224,4 +229,16 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 		return err
 	}
 	return p.printPromoted(m)
+}
+
+// uncopiedGroups describes the groups whose offsets at the source a forced promotion may leave behind.
+func uncopiedGroups(m *client.MirrorStatus) (lines []string) {
+	if len(m.Uncopied) > 0 {
+		lines = append(lines, "groups with an offset that is not copied: "+strings.Join(m.Uncopied, ", "))
+	}
+	unknown := "a group whose first commit for a partition is newer than the copied offsets"
+	if m.OffsetsCopied.IsZero() {
+		unknown = "any group, since no complete copy of the offsets is known"
+	}
+	return append(lines, unknown+`: without a copied offset it begins at auto.offset.reset, so check it with "troupe group describe"`)
 }

@@ -187,7 +187,7 @@ func TestHoldGoesOnAfterTimeoutUntilItIsCancelled(t *testing.T) {
 
 func TestPromotionOutlastsStaleOrSilentBrokerButNotCancellation(t *testing.T) {
 	holding := oldMirror(wire.MirrorHolding)
-	holding.Waiting = "stop the producers"
+	holding.Waiting, holding.Hindered = "stop the producers", true
 	for want, last := range map[string]wire.MirrorStatus{
 		"<nil>": oldMirror(wire.MirrorPromoted), errPromotionCancelled.Error(): oldMirror(wire.MirrorFollowing),
 		"not promoted within 1m0s: stop the producers": holding,
@@ -210,6 +210,33 @@ func TestPromotionOutlastsStaleOrSilentBrokerButNotCancellation(t *testing.T) {
 				t.Errorf("await = %v with the progress %q, want %s with %q", err, messages.String(), want, progress)
 			}
 		})
+	}
+}
+
+func TestPromotionTellsProducersToMoveOnlyWithoutHindrance(t *testing.T) {
+	for _, c := range []struct {
+		waiting  string
+		hindered bool
+		want     int
+	}{{"", false, 0}, {"a transaction", true, 0}, {"records", false, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			var messages strings.Builder
+			m, p := oldMirror(wire.MirrorHolding), promotion{std: streams{err: &messages, now: time.Now}, timeout: time.Second}
+			m.Waiting, m.Hindered = c.waiting, c.hindered
+			_ = p.await(t.Context(), func(context.Context) (*wire.MirrorStatus, error) { return &m, nil })
+			if got := strings.Count(messages.String(), "move them here"); got != c.want {
+				t.Errorf("messages while waiting for %q = %q, want the advice %d times", c.waiting, messages.String(), c.want)
+			}
+		})
+	}
+}
+
+func TestForcedPromotionNamesGroupsWithoutCopiedOffset(t *testing.T) {
+	m := oldMirror(wire.MirrorFollowing)
+	m.Uncopied = []string{"a", "b"}
+	_, b := serveMirror(t, wire.MirrorPlan{}, m)
+	for _, want := range []string{"may skip records groups with an offset that is not copied: a, b", "any group, since no complete copy"} {
+		b.expect(exitUsage, want, "give --yes", "", "mirror", "promote", "old", "--force")
 	}
 }
 

@@ -1,0 +1,54 @@
+package mirror
+
+import (
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+func TestOnlyCopiesAndCommitsBeforePromotionAreInherited(t *testing.T) {
+	before, after := start.Add(-time.Second), start.Add(time.Second)
+	forced := &Topic{State: wire.MirrorPromoted, Forced: start, Partitions: []Partition{{PromotedEpoch: 9}}}
+	planned := &Topic{State: wire.MirrorPromoted, Promoted: start, Partitions: forced.Partitions}
+	for name, tc := range map[string]struct {
+		topic  *Topic
+		offset wire.FetchedOffset
+		want   bool
+	}{
+		"ordinary topic":    {nil, wire.FetchedOffset{}, false},
+		"restored copy":     {nil, wire.FetchedOffset{Copied: true}, true},
+		"read-only topic":   {&Topic{}, wire.FetchedOffset{}, true},
+		"no offset":         {&Topic{}, wire.FetchedOffset{Offset: wire.NoOffset}, false},
+		"before a failover": {forced, wire.FetchedOffset{Committed: before}, true},
+		"before a switch":   {planned, wire.FetchedOffset{Committed: before}, true},
+		"after a failover":  {forced, wire.FetchedOffset{Committed: after}, false},
+		"slow clock":        {forced, wire.FetchedOffset{Committed: before, LeaderEpoch: 9}, false},
+	} {
+		equal(t, name, tc.topic.Inherits(&tc.offset), tc.want)
+	}
+}
+
+func TestFittedOffsetSkipsNoRecord(t *testing.T) {
+	const none = wire.NoOffset
+	replaced := Replacement{}.After(Stop{Differs: true, From: 30}, start.Add(time.Second))
+	// The group has committed the offset 50 at the start.
+	for name, tc := range map[string]struct {
+		replaced               Replacement
+		start, promotion, want wire.Offset
+	}{
+		"inside the log":             {Replacement{}, 10, 60, 50},
+		"below the start":            {Replacement{}, 70, none, 70},
+		"beyond the second copy":     {Replacement{}, 10, 40, 40},
+		"replaced records":           {replaced, none, none, 30},
+		"replaced and deleted":       {replaced, 35, none, 35},
+		"replaced twice":             {replaced.After(Stop{Differs: true, From: 45}, start.Add(time.Hour)), 0, none, 30},
+		"same records copied again":  {Replacement{}.After(Stop{Why: "late"}, start.Add(time.Hour)), 0, none, 50},
+		"replaced before the commit": {Replacement{start, 30}, 0, none, 50},
+	} {
+		o := wire.FetchedOffset{Offset: 50, LeaderEpoch: 3, Committed: start}
+		(&Partition{Replaced: tc.replaced}).Fit(&o, tc.start, tc.promotion)
+		equal(t, name, o.Offset, tc.want)
+		equal(t, name+": keeps its epoch", o.LeaderEpoch == 3, tc.want == 50)
+	}
+}
