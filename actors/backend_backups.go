@@ -32,6 +32,9 @@ func (b *Broker) DeleteBackup(ctx context.Context, q wire.BackupRef) (wire.Delet
 	return b.backups.Delete(ctx, q)
 }
 
+// ResumeDeletions ends the alarm about another cluster with the same id.
+func (b *Broker) ResumeDeletions(ctx context.Context) error { return b.twins.Resume(ctx) }
+
 // RestoreBackup begins a restore.
 func (b *Broker) RestoreBackup(ctx context.Context, q wire.RestoreBackup) (wire.BegunRestore, error) {
 	return b.backups.Restore(ctx, q)

@@ -233,7 +233,11 @@ func (b *Broker) RotateGossipKey(ctx context.Context, req wire.RotateGossipKey) 
 // controller keeps the reports that it has received as the controller.
 func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 	if id == b.cfg.ID {
-		return controller.Report{Troubles: b.disks.Troubles(), Warnings: b.warnings()}
+		report := controller.Report{Troubles: b.disks.Troubles(), Warnings: b.warnings()}
+		if alarm := b.twins.Alarm(); alarm != nil { // every broker has it, so heartbeats leave it out
+			report.Warnings = slices.Insert(report.Warnings, 0, wire.Sentence(alarm))
+		}
+		return report
 	}
 	var report controller.Report
 	if known := b.reports.Load(); known != nil {
@@ -248,7 +252,7 @@ func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
 
 // warnings returns what an operator should know about this broker, although the broker works.
 func (b *Broker) warnings() []string {
-	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings(), b.mirrors.Warnings())
+	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings(), b.mirrors.Warnings(), b.twins.Warnings())
 	if loss := b.lossWarning.Load(); loss != nil {
 		warnings = append(warnings, *loss)
 	}

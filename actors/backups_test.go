@@ -24,7 +24,7 @@ func startBackedUp(t *testing.T, id string, brokers int, store objects.Store, se
 	t.Helper()
 	static := map[string]string{
 		"backup.url": "file:///backups", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2",
-		"share.coordinator.state.topic.num.partitions": "1",
+		"share.coordinator.state.topic.num.partitions": "1", "store.delete.delay.ms": "0",
 	}
 	for pair := range slices.Chunk(settings, 2) {
 		static[pair[0]] = pair[1]

@@ -33,7 +33,7 @@ func withBackedUpTier(t *testing.T, brokers int, sameStore bool, test func(*test
 	synctest.Test(t, func(t *testing.T) {
 		cl := &backedUpTier{tiers: objectstest.NewMemory(), static: map[string]string{
 			"backup.url": "file:///backups", "remote.storage.url": "file:///tiers", "remote.log.manager.task.interval.ms": "250",
-			"transaction.state.log.num.partitions": "1",
+			"transaction.state.log.num.partitions": "1", "store.delete.delay.ms": "0",
 		}}
 		if cl.backups = cl.tiers; !sameStore {
 			cl.backups = objectstest.NewMemory()

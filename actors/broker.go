@@ -25,6 +25,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/actors/transaction"
+	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -46,6 +47,7 @@ type Broker struct {
 	balancing   *controller.Balancing
 	backups     *backup.Backups
 	tiers       *tier.Tiers
+	twins       *twin.Guard
 	mirrors     *mirror.Mirrors
 	disks       *controller.Disks
 	partitions  *replica.Partitions
@@ -262,8 +264,9 @@ func (b *Broker) startCopiers(deps Dependencies) (err error) {
 		return err
 	}
 	b.mirrors, b.groups.FitOffsets = mirrors, mirrors.FitOffsets
+	b.twins = &twin.Guard{Sys: b.sys, Controller: b.client}
 	b.tiers, err = tier.Start(tier.Config{
-		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Static: b.cfg.Static, OpenStore: deps.OpenStore,
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Twins: b.twins, Static: b.cfg.Static, OpenStore: deps.OpenStore,
 		Kept: func(ctx context.Context) (func(string) bool, error) { return b.backups.Kept(ctx) }, // no sweep precedes the first image
 	})
 	if err != nil {
@@ -271,7 +274,7 @@ func (b *Broker) startCopiers(deps Dependencies) (err error) {
 	}
 	b.partitions.Tiers = b.tiers
 	b.backups, err = backup.Start(backup.Config{
-		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Tiers: b.tiers, Hold: b.transactions.Hold,
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Tiers: b.tiers, Twins: b.twins, Hold: b.transactions.Hold,
 		Static: b.cfg.Static, OpenStore: deps.OpenStore,
 	})
 	return err
@@ -282,7 +285,7 @@ func (b *Broker) startBrokerActor(deps Dependencies, metrics *Metrics) (opened <
 	root := &brokerActor{
 		sys: b.sys, links: deps.Links, static: cfg.Static, configured: cfg.Configured, opened: make(chan struct{}),
 		controller: b.controller, membership: b.membership, groups: b.groups, transactions: b.transactions, shares: b.shares,
-		balancing: b.balancing, backups: b.backups, tiers: b.tiers, mirrors: b.mirrors, uncleanElections: &b.uncleanElections,
+		balancing: b.balancing, backups: b.backups, tiers: b.tiers, twins: b.twins, mirrors: b.mirrors, uncleanElections: &b.uncleanElections,
 		host: replica.NewHost(replica.HostConfig{
 			Sys: b.sys, Partitions: b.partitions, Controller: b.client, Dirs: deps.Dirs, Moves: b.dirMoves, Metrics: metrics.replica,
 			MaxLag: cfg.MaxLag, Recovered: &b.membership.Recovered, LossWarning: &b.lossWarning, Fill: b.backups.Fill,

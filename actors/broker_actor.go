@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/actors/transaction"
+	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -37,6 +38,7 @@ type brokerActor struct {
 	balancing  *controller.Balancing
 	backups    *backup.Backups
 	tiers      *tier.Tiers
+	twins      *twin.Guard
 	mirrors    *mirror.Mirrors
 	groups     *group.Groups
 	host       *replica.Host
@@ -95,6 +97,7 @@ func (b *brokerActor) onImageApplied(ctx actor.Context, msg *controller.ImageApp
 	b.transactions.ImageChanged(image, &msg.Delta)
 	b.shares.ImageChanged(&msg.Delta)
 	b.balancing.ImageChanged(ctx, before, image, &msg.Delta)
+	b.twins.ImageChanged(before, image)
 	b.backups.ImageChanged(before, image, &msg.Delta)
 	b.tiers.ImageChanged(before, image, &delta)
 	b.mirrors.ImageChanged(before, image)

@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/storage/objects"
+	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -36,6 +37,7 @@ type cluster struct {
 	id        string                   // id of the cluster; "" for the usual one
 	store     objects.Store            // store of backups at any URL; or nil
 	stores    map[string]objects.Store // exceptions from the field "store", by URL
+	claims    objects.Store            // see claimsApart
 	source    clusterSource            // source of mirrors at any address
 	secondDir string                   // a log directory besides /data for each broker that starts; or ""
 	logger    *slog.Logger             // log of all brokers; or nil
@@ -70,6 +72,7 @@ func startTuned(t *testing.T, n int, tune func(*Config)) *cluster {
 func (cl *cluster) found(n int) *cluster {
 	t := cl.t
 	t.Helper()
+	cl.claims = objectstest.NewMemory()
 	cl.net, cl.disks, cl.boots, cl.members = newMemoryNetwork(), map[wire.BrokerID]*crashfs.FS{}, map[wire.BrokerID]int{}, map[wire.BrokerID]*testBroker{}
 	for i := range n {
 		id := wire.BrokerID(i + 1)
@@ -155,7 +158,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 		Connections: twoConnections,
 		OpenSource:  func([]string, wire.MirrorLogin, string) (mirror.Source, error) { return &cl.source, nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
-			return cmp.Or(cl.stores[url], cl.store), nil
+			return claimsApart{cmp.Or(cl.stores[url], cl.store), cl.claims}, nil
 		},
 	})
 	if err != nil {

@@ -5,7 +5,8 @@
 //	system <- replica <- observer
 //	group, observer <- explainer
 //	system <- controller
-//	replica, controller <- tier <- backup
+//	controller <- twin
+//	replica, twin <- tier <- backup
 //	group, controller <- mirror
 //	actors    imports all of them: Broker starts and stops the parts, and has the methods that listeners and links call
 //

@@ -76,4 +76,5 @@ var clientKindNames = map[Kind]string{
 	134: "describe_mirrors",
 	135: "create_mirror",
 	136: "change_mirror",
+	137: "resume_deletions",
 }

@@ -95,6 +95,8 @@ const (
 	KindDescribeMirrors Kind = 134
 	KindCreateMirror    Kind = 135
 	KindChangeMirror    Kind = 136
+
+	KindResumeDeletions Kind = 137
 )
 
 // BetweenBrokers reports whether the kind is in the range that only brokers use.

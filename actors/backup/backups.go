@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/actors/tier"
+	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -36,6 +37,7 @@ type Backups struct {
 	copier   copier
 	filler   filler
 	keeper   *archive.Keeper
+	watch    *twin.Watch
 
 	making         atomic.Pointer[maker]   // nil unless this broker makes a backup
 	restoreProblem atomic.Pointer[trouble] // what keeps this broker from creating the topics of a restore, or nil
@@ -47,6 +49,7 @@ type Config struct {
 	Controller *controller.Client
 	Partitions *replica.Partitions
 	Tiers      *tier.Tiers
+	Twins      *twin.Guard
 	// Hold holds or releases the coordinators of transactions on this broker.
 	Hold   func(context.Context, *wire.HoldTransactions) *wire.HeldTransactions
 	Static map[string]string // the broker's own configuration
@@ -74,6 +77,13 @@ func Start(cfg Config) (b *Backups, err error) {
 		}
 	}
 	b.ctx, b.stop = context.WithCancel(cfg.Sys.Lost())
+	b.watch = cfg.Twins.Watch(b.ctx, twin.Place{
+		Name: "backups", URL: b.url, Used: usesStore, Delay: expiryDelay,
+		Open: func() (objects.Store, error) {
+			store, err := b.OpenStore(b.url, b.access)
+			return objects.Retrying(store), err
+		},
+	})
 	b.copier = copier{backups: b, cuts: make(map[uint64]*localCut)}
 	b.filler = filler{backups: b, loading: make(chan struct{}, 1), slots: make(chan struct{}, parallelFills)}
 	handle(b, wire.KindHoldTransactions, b.Hold)

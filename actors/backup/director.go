@@ -12,6 +12,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/twin"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -27,6 +28,9 @@ type director struct {
 	backing  lane
 	restore  lane
 	tidiedAt time.Time // zero while this broker is not the controller
+
+	// expiring has the expired backups that another cluster with the same id may need. A job of the lane "backing" owns it.
+	expiring twin.Waiting[archive.Ref]
 }
 
 // lane runs one job at a time.
@@ -114,12 +118,15 @@ func (d *director) planBackup(image *metadata.Local, now time.Time) {
 		d.start(&d.backing, d.beginScheduled)
 	case d.url == "":
 		d.alarm.Set(due)
-	case now.Sub(d.tidiedAt) >= tidyInterval:
+	case now.Sub(d.tidiedAt) >= tidyInterval || len(d.expiring.Due(d.watch.Permit())) > 0:
 		d.tidiedAt = now
 		d.start(&d.backing, func(ctx context.Context) { d.tidy(ctx, true) })
 	default:
 		d.alarm.Set(due)
 		d.alarm.Set(d.tidiedAt.Add(tidyInterval))
+		if !d.expiring.Empty() {
+			d.alarm.Set(now.Add(twin.Interval(expiryDelay(image))))
+		}
 	}
 }
 
@@ -150,65 +157,81 @@ func (b *Backups) beginScheduled(ctx context.Context) {
 }
 
 // runBackup makes a backup, and writes its outcome to the metadata.
-func (b *Backups) runBackup(ctx context.Context, order metadata.BackupOrder) {
-	if b.Controller.AskForError(ctx, metadata.ConfirmBackup{Number: order.Number}) != nil {
-		b.Sys.Pause(ctx, checkInterval) // the director starts the backup again if it still runs
+func (d *director) runBackup(ctx context.Context, order metadata.BackupOrder) {
+	if d.Controller.AskForError(ctx, metadata.ConfirmBackup{Number: order.Number}) != nil {
+		d.Sys.Pause(ctx, checkInterval) // the director starts the backup again if it still runs
 		return
 	}
-	m := &maker{Backups: b, order: order}
-	b.making.Store(m)
-	defer b.making.Store(nil)
+	m := &maker{Backups: d.Backups, order: order}
+	d.making.Store(m)
+	defer d.making.Store(nil)
 	made, err := m.run(ctx)
-	if err != nil && (ctx.Err() != nil || b.Sys.IsEnding()) {
+	if err != nil && (ctx.Err() != nil || d.Sys.IsEnding()) {
 		return
 	}
 	end := metadata.EndBackup{Number: order.Number, Made: made}
 	if err != nil {
 		end.Failure = textOf(err)
-		b.Sys.Logger.Error("backup failed", "err", err)
+		d.Sys.Logger.Error("backup failed", "err", err)
 	} else {
-		b.Sys.Logger.Info("backup is complete", "backup", made.ID, "bytes", made.Bytes, "copied_bytes", made.CopiedBytes)
+		d.Sys.Logger.Info("backup is complete", "backup", made.ID, "bytes", made.Bytes, "copied_bytes", made.CopiedBytes)
 	}
-	for b.Controller.AskForError(ctx, end) != nil {
-		if !b.Sys.Pause(ctx, retryPause) {
+	for d.Controller.AskForError(ctx, end) != nil {
+		if !d.Sys.Pause(ctx, retryPause) {
 			return
 		}
 	}
-	if b.url != "" {
-		b.tidy(ctx, end.Failure != "") // what a failed backup has put may be what fills the store
+	if d.url != "" {
+		d.tidy(ctx, end.Failure != "") // what a failed backup has put may be what fills the store
 	}
 }
 
 // tidy deletes the expired backups of this cluster. It sweeps the store if any has expired, or if the caller says so.
-func (b *Backups) tidy(ctx context.Context, sweep bool) {
-	if err := b.expireAndSweep(ctx, sweep); err != nil && ctx.Err() == nil {
-		b.Sys.Logger.Warn("cannot delete expired backups and unused objects", "err", err)
+func (d *director) tidy(ctx context.Context, sweep bool) {
+	if err := d.expireAndSweep(ctx, sweep); err != nil && ctx.Err() == nil {
+		d.Sys.Logger.Warn("cannot delete expired backups and unused objects", "err", err)
 	}
 }
 
-func (b *Backups) expireAndSweep(ctx context.Context, sweep bool) error {
-	a, err := b.open("")
+func (d *director) expireAndSweep(ctx context.Context, sweep bool) error {
+	permit := d.watch.Permit()
+	defer d.expiring.RemoveDue(permit) // after a failure, they wait again
+	a, err := d.open("")
 	if err != nil {
 		return err
 	}
-	image := b.Sys.Image.Load()
+	image := d.Sys.Image.Load()
 	refs, err := a.Backups(ctx, image.ClusterID())
 	if err != nil {
 		return err
 	}
-	expired := b.expired(image, refs)
+	expired := slices.DeleteFunc(d.expired(image, refs), func(ref archive.Ref) bool { return !d.expiring.Admit(ref, permit) })
+	if d.Twins.Alarm() != nil {
+		expired, sweep = nil, false
+	}
 	if len(expired) > 0 {
 		if err := a.Forget(ctx, expired...); err != nil {
 			return err
 		}
-		b.Sys.Logger.Info("expired backups deleted", "count", len(expired))
+		d.Sys.Logger.Info("expired backups deleted", "count", len(expired))
 	}
 	if sweep || len(expired) > 0 {
 		if _, err := a.Sweep(ctx, image.ClusterID()); err != nil && !errors.Is(err, archive.ErrRunning) {
 			return err
 		}
 	}
-	return b.correctLast(ctx, a, image, refs)
+	return d.correctLast(ctx, a, image, refs)
+}
+
+// usesStore reports whether the cluster has ever begun a backup.
+func usesStore(image *metadata.Local) bool { return image.Backups().Order.Number != 0 }
+
+// expiryDelay returns how long the deletion of an expired backup waits.
+func expiryDelay(image *metadata.Local) time.Duration {
+	if _, retention := image.BackupSchedule(); retention > 0 {
+		return min(image.DeleteDelay(), retention)
+	}
+	return image.DeleteDelay()
 }
 
 // expired returns the backups that have expired. The last one that the image knows stays, and so does one that is being restored.

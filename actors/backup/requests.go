@@ -159,6 +159,9 @@ func (b *Backups) Delete(ctx context.Context, q wire.BackupRef) (wire.DeletedBac
 	if err != nil {
 		return wire.DeletedBackup{}, err
 	}
+	if err := b.Twins.AwaitAnswers(ctx); err != nil {
+		return wire.DeletedBackup{}, err
+	}
 	image := b.Sys.Image.Load()
 	if restore := image.Restore(); restore.Runs() && restore.Backup == q.ID {
 		return wire.DeletedBackup{}, wire.Errorf(wire.InvalidRequest, "backup %s is being restored: delete it when the restore has ended", q.ID)

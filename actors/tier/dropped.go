@@ -21,7 +21,10 @@ type dropped struct {
 	failing bool
 }
 
-type droppedTimes struct{ seen, due time.Time }
+type droppedTimes struct {
+	seen, due  time.Time
+	waitsSince time.Duration // by the clock of the watch
+}
 
 // droppedSwept reports the end of that job.
 type droppedSwept struct{}
@@ -59,11 +62,11 @@ func (t *Tiers) deleteDropped(d *dropped, image *metadata.Local, interval time.D
 	var empty []metadata.DroppedTier
 	for gone := range image.DroppedTiers() {
 		times, known := before[gone]
-		now := t.Sys.Now()
+		now, permit := t.Sys.Now(), t.watch.Permit()
 		if !known {
-			times.seen = now
+			times.seen, times.waitsSince = now, permit.Now
 		}
-		if failure == nil && !now.Before(times.due) {
+		if failure == nil && !now.Before(times.due) && permit.Allows(times.waitsSince) {
 			folder := t.folder(gone.TopicPartition)
 			b.spared = false
 			failure = folder.EachGroup(t.ctx, gone.ID, func(int64) bool { return true }, func(listed remote.Listing) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
+	"github.com/troupe-mq/troupe/cluster/twin"
 	"github.com/troupe-mq/troupe/storage/remote"
 )
 
@@ -31,6 +32,8 @@ type sweeps struct {
 	late     time.Time // when the groups from lateFrom on are due; zero if no put can be on its way
 	lateFrom int64
 	lastPut  time.Time
+
+	waiting twin.Waiting[tier.Name] // garbage that another cluster with the same id may need
 }
 
 // expectLate notes that an object above a sequence number may appear later.
@@ -47,7 +50,11 @@ func isDue(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }
 func (v *visit) sweep() error {
 	s, now, interval := &v.sweeps, v.t.Sys.Now(), v.image.TierSettings().Interval
 	full, late, kept := !now.Before(s.full), isDue(s.late, now), isDue(s.kept, now)
-	due := full || late || kept || v.head != s.head
+	permit, waited := v.t.watch.Permit(), make(map[int64]bool)
+	for _, n := range s.waiting.Due(permit) {
+		waited[remote.GroupOf(n.Sequence)] = true
+	}
+	due := full || late || kept || len(waited) > 0 || v.head != s.head
 	if !due || now.Sub(s.at) < interval/2 || v.image.Backups().Running {
 		return nil
 	}
@@ -56,9 +63,9 @@ func (v *visit) sweep() error {
 	if late {
 		newest = min(newest, s.lateFrom)
 	}
-	remain, err := v.sweepGroups(func(group int64) bool {
+	remain, err := v.sweepGroups(permit, func(group int64) bool {
 		passed := (group <= first || v.head.Empty()) && (group >= s.first || kept)
-		return full || passed || group >= newest
+		return full || passed || waited[group] || group >= newest
 	})
 	if err != nil {
 		return err
@@ -80,17 +87,18 @@ func (v *visit) sweep() error {
 	if remain && s.kept.IsZero() {
 		s.kept = now.Add(keptIntervals * interval)
 	}
+	s.waiting.RemoveDue(permit)
 	s.head, s.first = v.head, first
 	return nil
 }
 
 // sweepGroups sweeps the wanted groups, and returns whether backups need some of their garbage.
-func (v *visit) sweepGroups(wanted func(group int64) bool) (remain bool, err error) {
+func (v *visit) sweepGroups(permit twin.Permit, wanted func(group int64) bool) (remain bool, err error) {
 	m, err := v.manifest()
 	if err != nil {
 		return false, err
 	}
-	b := broom{t: v.t}
+	b := broom{t: v.t, waits: func(n tier.Name) bool { return !v.sweeps.waiting.Admit(n, permit) }}
 	err = v.folder.EachGroup(v.ctx, v.head.ID, wanted, func(listed remote.Listing) error {
 		names := slices.Collect(maps.Keys(listed))
 		if slices.ContainsFunc(names, func(n tier.Name) bool { return v.head.Outdated(n, v.leader.LeaderEpoch) }) {
@@ -110,6 +118,7 @@ func (v *visit) sweepGroups(wanted func(group int64) bool) (remain bool, err err
 // broom deletes garbage unless backups need it. Its owner has seen an image without a running backup before.
 type broom struct {
 	t      *Tiers
+	waits  func(tier.Name) bool  // nil if all garbage has waited long enough
 	kept   func(key string) bool // nil until a data object is garbage
 	spared bool                  // backups need some of the garbage
 	failed amount                // objects that could not be deleted
@@ -128,12 +137,15 @@ func (b *broom) delete(ctx context.Context, folder remote.Folder, garbage []tier
 		}
 		if b.kept != nil && b.kept(folder.Key(n)) {
 			b.spared = true
-		} else {
+		} else if b.waits == nil || !b.waits(n) {
 			doomed, bytes = append(doomed, n), bytes+sizes[n]
 		}
 	}
 	if len(doomed) == 0 {
 		return nil
+	}
+	if err := b.t.Twins.Alarm(); err != nil { // raised during the sweep
+		return err
 	}
 	if err = folder.Delete(ctx, doomed); err != nil {
 		b.failed = amount{int64(len(doomed)), bytes}

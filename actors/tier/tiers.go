@@ -27,6 +27,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -41,6 +42,7 @@ type Tiers struct {
 	store    objects.Store // fails every call with storeErr, if that is not nil
 	storeErr error
 	cache    *remote.Cache
+	watch    *twin.Watch
 
 	ctx               context.Context //nolint:containedctx // ends when the broker stops
 	stop              context.CancelFunc
@@ -59,6 +61,7 @@ type Config struct {
 	Sys        *system.System
 	Controller *controller.Client
 	Partitions *replica.Partitions
+	Twins      *twin.Guard
 	Static     map[string]string // the broker's own configuration
 	// OpenStore opens a store; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
@@ -83,6 +86,9 @@ func Start(cfg Config) (t *Tiers, err error) {
 		t.store = unavailable{t.storeErr}
 	}
 	t.ctx, t.stop = context.WithCancel(cfg.Sys.Lost())
+	t.watch = cfg.Twins.Watch(t.ctx, twin.Place{
+		Name: "tiers", URL: t.url, Open: t.Store, Used: (*metadata.Local).UsesTierStore, Delay: (*metadata.Local).DeleteDelay,
+	})
 	t.copying = newPacer(cfg.Sys, func() int64 { return t.settings().CopyRate })
 	t.fetching = newPacer(cfg.Sys, func() int64 { return t.settings().FetchRate })
 	t.cache = remote.NewCache(remote.CacheConfig{

@@ -61,7 +61,7 @@ func backupFlags(cfg *Config) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []string{"--set", "backup.url=" + dir}, os.MkdirAll(dir, 0o700)
+	return []string{"--set", "backup.url=" + dir, "--set", "store.delete.delay.ms=500"}, os.MkdirAll(dir, 0o700)
 }
 
 func (r *run) startBackups(ctx context.Context) (*backups, error) {

@@ -41,7 +41,7 @@ func (r *run) tieringFlags() []string {
 		return nil
 	}
 	return append(r.nemesis.store.Flags("remote.storage"),
-		"--set", "remote.log.manager.task.interval.ms=500", "--set", "log.retention.check.interval.ms=500")
+		"--set", "remote.log.manager.task.interval.ms=500", "--set", "log.retention.check.interval.ms=500", "--set", "store.delete.delay.ms=500")
 }
 
 func (r *run) startTiering(ctx context.Context) (*tiering, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -100,13 +101,15 @@ func (t *tiering) checkUploaded(ctx context.Context, starts []int64) error {
 	return nil
 }
 
-// deleteTopics deletes the tiered topics, and waits until the store is empty.
+// deleteTopics deletes the tiered topics, and waits until the store has no objects of tiers.
 func (t *tiering) deleteTopics(ctx context.Context) error {
 	return until(ctx, "empty the store", func(ctx context.Context) (bool, error) {
 		_, deleteErr := t.admin.DeleteTopics(ctx, t.topics...) // a repetition does no harm
 		left, err := t.nemesis.store.Objects.List(ctx, "")
-		if len(left) > 0 {
-			err = fmt.Errorf("%d objects remain, such as %s", len(left), left[0].Key)
+		for _, o := range left {
+			if !strings.Contains(o.Key, "/claims/") {
+				err = fmt.Errorf("%d objects remain, such as %s", len(left), o.Key)
+			}
 		}
 		return err == nil, errors.Join(err, deleteErr)
 	})

@@ -98,7 +98,7 @@ func startTieredCluster(t *testing.T) *tieredCluster {
 		"--set", "remote.storage.url=s3://backups/tiers", "--set", "remote.storage.s3.endpoint="+proxy.URL,
 		"--set", "remote.storage.s3.access.key.id="+access.AccessKeyID,
 		"--set", "remote.storage.s3.secret.access.key="+access.SecretAccessKey.Reveal(),
-		"--set", "remote.log.manager.task.interval.ms=100", "--set", "log.retention.check.interval.ms=100")
+		"--set", "remote.log.manager.task.interval.ms=100", "--set", "log.retention.check.interval.ms=100", "--set", "store.delete.delay.ms=0")
 	if c.admin, err = kadm.NewOptClient(kgo.SeedBrokers(c.Addresses()...), kgo.MetadataMinAge(50*time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}

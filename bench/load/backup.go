@@ -82,7 +82,7 @@ func withFilledBroker(ctx context.Context, b *bench, gb float64, work func(s *ba
 		return err
 	}
 	defer os.RemoveAll(store) //nolint:errcheck // a temporary directory
-	s, err := startBackedUp(ctx, b, "--set", "backup.url="+store)
+	s, err := startBackedUp(ctx, b, "--set", "backup.url="+store, "--set", "store.delete.delay.ms=0")
 	if err != nil {
 		return err
 	}

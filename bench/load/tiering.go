@@ -89,7 +89,7 @@ func withTieredBroker(ctx context.Context, b *bench, bucketDir string, work func
 	}
 	defer s.store.Close()
 	cfg.Flags = append(s.store.Flags("remote.storage"),
-		"--set", "remote.log.manager.task.interval.ms=1000", "--set", "log.retention.check.interval.ms=1000")
+		"--set", "remote.log.manager.task.interval.ms=1000", "--set", "log.retention.check.interval.ms=1000", "--set", "store.delete.delay.ms=0")
 	if s.cluster, err = testbed.StartCluster(ctx, cfg); err != nil {
 		return err
 	}

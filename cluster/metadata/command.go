@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"encoding/binary"
 	"strconv"
 	"time"
 
@@ -29,6 +30,12 @@ type Env struct {
 	// Static is the configuration that the controller was started with. It has the defaults of new topics.
 	// Commands must not change it.
 	Static map[string]string
+}
+
+// random returns a random number other than 0.
+func (env Env) random() uint64 {
+	id := env.NewTopicID()
+	return max(binary.BigEndian.Uint64(id[:])^binary.BigEndian.Uint64(id[8:]), 1)
 }
 
 // sentBy returns the Env for a command that a broker has just sent. The command shows that this broker is not silent.

@@ -67,6 +67,9 @@ const (
 	CommandInterruptMirror       CommandKind = 48
 	CommandMarkMirror            CommandKind = 49
 	CommandCopyAccess            CommandKind = 50
+	CommandClaimStores           CommandKind = 51
+	CommandConfirmClaim          CommandKind = 52
+	CommandResumeDeletions       CommandKind = 53
 )
 
 // Limits of commands and replies, in bytes.
@@ -138,6 +141,9 @@ var commandCodecs = [256]struct {
 	CommandInterruptMirror:       {command[InterruptMirror], errorReply},
 	CommandMarkMirror:            {command[MarkMirror], errorReply},
 	CommandCopyAccess:            {command[CopyAccess], errorReply},
+	CommandClaimStores:           {command[ClaimStores], errorReply},
+	CommandConfirmClaim:          {command[ConfirmClaim], errorReply},
+	CommandResumeDeletions:       {command[ResumeDeletions], errorReply},
 }
 
 // command writes or reads commands of type T.

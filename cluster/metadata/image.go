@@ -51,6 +51,7 @@ type Image struct {
 	backups   Backups
 	restore   Restore
 	tiers     tiers
+	claim     StoreClaim
 	mirrors   []*mirror.Mirror // sorted by name
 
 	acls   *access.Rules

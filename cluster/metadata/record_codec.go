@@ -125,6 +125,7 @@ var newRecords = [256]func() Record{
 	KindMirrorChanged:        newRecord[MirrorChanged],
 	KindTopicMirrored:        newRecord[TopicMirrored],
 	KindProducerIDsSkipped:   newRecord[ProducerIDsSkipped],
+	KindClaimChanged:         newRecord[ClaimChanged],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

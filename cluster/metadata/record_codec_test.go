@@ -86,6 +86,7 @@ func everyRecord() []Record {
 			Last: someBackup(), Base: "b", LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},
 		}},
 		&TierChanged{PartitionRef{1, 2}, someTierHead},
+		&ClaimChanged{StoreClaim{7, Claimant{2, 3}, "a twin"}},
 		&TiersForgotten{[]DroppedTier{{wire.TopicPartition{Topic: wire.TopicID{1}, Partition: 2}, 3}}},
 		&MirrorChanged{someMirror, true},
 		&TopicMirrored{5, someMirrored},

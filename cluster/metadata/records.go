@@ -47,6 +47,7 @@ const (
 	KindMirrorChanged        Kind = 28
 	KindTopicMirrored        Kind = 29
 	KindProducerIDsSkipped   Kind = 30
+	KindClaimChanged         Kind = 31
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48

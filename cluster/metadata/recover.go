@@ -40,6 +40,7 @@ func (r *ClusterRecovered) apply(d *draft) error {
 	d.nextProducerID += recoveredProducerIDs
 	d.reports = sorted[report]{}
 	d.doubtTiers()
+	d.claim = StoreClaim{Twin: d.claim.Twin}                                 // a lost controller may have disputed the token
 	d.mirrors = d.changedMirrors(func(m *mirror.Mirror) { m.Paused = true }) // the lost entries may have promoted their topics
 	for _, old := range d.brokers {
 		b := *old
@@ -79,7 +80,7 @@ func (r *ClusterRecovered) apply(d *draft) error {
 // the snapshot of a new metadata log.
 func (img *Image) AsNewCluster(clusterID string) *Image {
 	d := &draft{Image: *img}
-	d.clusterID = clusterID
+	d.clusterID, d.claim = clusterID, StoreClaim{}
 	d.tiers = tiers{} // their objects belong to the original
 	for _, old := range img.brokers {
 		b := *old

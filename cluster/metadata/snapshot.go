@@ -14,7 +14,7 @@ import (
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
 //	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
-//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors]]
+//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors], claim to the stores]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -207,7 +207,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withMirrors := len(img.mirrors) > 0 || img.producerIDs != ProducerIDsSkipped{}
+	withClaim := img.claim != StoreClaim{}
+	withMirrors := withClaim || len(img.mirrors) > 0 || img.producerIDs != ProducerIDsSkipped{}
 	withTiers := withMirrors || img.tiers.heads.len()+img.tiers.dropped.len() > 0
 	withBackups := withTiers || img.backups.Order.Number != 0 || img.restore.Number != 0
 	withBalancing := withBackups || img.hasBalancing()
@@ -234,6 +235,9 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	}
 	if f.includes(withMirrors) {
 		f.structure(img.mirrorFields)
+	}
+	if f.includes(withClaim) {
+		f.structure(img.claim.fields)
 	}
 }
 

@@ -94,6 +94,12 @@ var brokerTierKeys = []ConfigKey{
 			"A partition that grows quickly is checked more often.",
 	},
 	{
+		Name: KeyDeleteDelay, Type: wire.TypeLong, Default: "600000", validate: atLeast(0), Update: ClusterWide,
+		Doc: "How long the deletion of tiered records and of expired backups waits, in milliseconds. In this time, a started " +
+			"copy of the cluster and its original notice each other, and stop deleting. Expired backups wait at most " +
+			"backup.retention.ms. Below 10000, a copy may delete objects that the original needs.",
+	},
+	{
 		Name: keyTierListTimeout, Type: wire.TypeLong, Default: "30000", Update: PerBroker,
 		Doc: "How long a search for an offset in the uploaded records can take, in milliseconds.",
 	},

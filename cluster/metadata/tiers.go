@@ -3,7 +3,6 @@ package metadata
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"iter"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
@@ -106,9 +105,7 @@ type AdvanceTier struct {
 // Decide implements Command.
 func (c AdvanceTier) Decide(img *Image, env Env) Decision {
 	return c.change(img, func(h *tier.Head) (tier.Head, error) {
-		random := env.NewTopicID()
-		fresh := binary.BigEndian.Uint64(random[:]) ^ binary.BigEndian.Uint64(random[8:])
-		return h.Accept(c.Proposal, max(tier.ID(fresh), 1))
+		return h.Accept(c.Proposal, tier.ID(env.random()))
 	})
 }
 

@@ -157,6 +157,10 @@ func findingOfWarning(broker, warning string) Finding {
 	}
 	f := Finding{Subject: broker, Problem: warning, Mend: "troupe cluster secure --dry-run", Advice: true}
 	switch {
+	case strings.Contains(warning, "troupe cluster resume-deletions"): // two clusters with the same id share a store
+		f.Mend, f.Advice = "troupe cluster resume-deletions --help", false
+	case strings.Contains(warning, "store.delete.delay.ms"): // deletions wait for a store
+		f.Mend, f.Advice = "troupe cluster health", false
 	case strings.Contains(warning, "troupe cluster recover --new-cluster"): // two clusters or brokers have the same id
 		f.Mend, f.Advice = "troupe cluster recover --help", false
 	case strings.Contains(warning, "confirmed"), strings.HasPrefix(warning, wire.ShortMetadataPrefix): // a disk has lost records or metadata

@@ -89,6 +89,12 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 			},
 			"a copy runs", "troupe cluster recover --help", false,
 		},
+		"copy at the same store": {
+			func(c *Cluster) {
+				c.Brokers[0].Warnings = []string{"troupe cluster recover --new-cluster; then run troupe cluster resume-deletions"}
+			},
+			"then run", "troupe cluster resume-deletions --help", false,
+		},
 		"older disk": {
 			func(c *Cluster) { c.Brokers[0].Warnings = []string{"its log was older than it had confirmed"} },
 			"its log was older", "troupe cluster events", true,

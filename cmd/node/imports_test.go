@@ -62,6 +62,7 @@ var mayImport = map[string][]string{
 	"cluster/backup":                  {"wire"},
 	"cluster/mirror":                  {"wire", "wire/record"},
 	"cluster/source":                  {"wire", "cluster/mirror"},
+	"cluster/twin":                    {},
 	"cluster/tier":                    {"wire"},
 	"cluster/replica":                 {"wire"},
 	"cluster/fields":                  {},
@@ -70,7 +71,7 @@ var mayImport = map[string][]string{
 	"cluster/txn":                     {"wire", "cluster/fields"},
 	"cluster/share":                   {"wire", "cluster/fields"},
 	"cluster/explain":                 {"wire"},
-	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/mirror", "cluster/quota", "cluster/share", "cluster/tier"},
+	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/mirror", "cluster/quota", "cluster/share", "cluster/tier", "cluster/twin"},
 	"cluster/access":                  {"wire"},
 	"cluster/quota":                   {"wire"},
 	"cluster/gossip":                  {"wire"},
@@ -98,13 +99,15 @@ var mayImport = map[string][]string{
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
-		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier",
+		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier", "cluster/twin", "actors/twin",
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/mirror": {
 		"wire", "cluster/mirror", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
 	},
+	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "actors/system", "actors/controller"},
 	"actors/tier": {
+		"cluster/twin", "actors/twin",
 		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/observer": {"wire", "storage", "cluster/explain", "actors/system", "actors/replica"},
@@ -113,7 +116,7 @@ var mayImport = map[string][]string{
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror",
+		"wire", "wire/peer", "storage", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 

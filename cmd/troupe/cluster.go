@@ -64,7 +64,7 @@ recover a cluster from a single broker.`,
 		newClusterDescribe(&bootstrap), newClusterHealth(std, &bootstrap), newClusterEvents(std, &bootstrap), newClusterRemoveBroker(std, &bootstrap),
 		newClusterUpgrade(&bootstrap), newClusterFinishUpgrade(std, &bootstrap), newClusterConfig(std, &bootstrap), newClusterSecure(std, &bootstrap),
 		newClusterBalance(std, &bootstrap), newClusterRecover(std), newClusterYield(std), newClusterReplaceDirectory(std),
-		newClusterGossipKeys(&bootstrap), newClusterRotateGossipKey(&bootstrap),
+		newClusterGossipKeys(&bootstrap), newClusterRotateGossipKey(&bootstrap), newClusterResumeDeletions(std, &bootstrap),
 	)
 	return cmd
 }

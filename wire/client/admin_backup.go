@@ -159,6 +159,15 @@ func (cl *Client) DeleteBackup(ctx context.Context, id string) (DeletedBackup, e
 	return reply, nil
 }
 
+// ResumeDeletions lets a cluster delete tiered records and backups again, after it has noticed another cluster with its id
+// in a store. It takes about ten seconds, and fails if the other cluster still answers.
+func (cl *Client) ResumeDeletions(ctx context.Context) error {
+	if _, err := cl.askAboutBackups(ctx, wire.KindResumeDeletions, &wire.Empty{}, &wire.Empty{}); err != nil {
+		return fmt.Errorf("resume deletions: %w", err)
+	}
+	return nil
+}
+
 // NewRestore describes a restore to begin. The zero value restores the whole cluster from the newest backup at the
 // brokers' backup.url.
 type NewRestore struct {

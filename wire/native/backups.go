@@ -32,6 +32,10 @@ func (c *call) deleteBackup(ctx context.Context, req *wire.BackupRef) wire.Messa
 	return orFailure(&deleted, err)
 }
 
+func (c *call) resumeDeletions(ctx context.Context) wire.Message {
+	return orFailure(&wire.Empty{}, c.backend.ResumeDeletions(ctx))
+}
+
 func (c *call) restoreBackup(ctx context.Context, req *wire.RestoreBackup) wire.Message {
 	begun, err := c.backend.RestoreBackup(ctx, *req)
 	if errors.Is(err, wire.UnknownTopicOrPartition) { // in a Failure, this error would make clients repeat the request

@@ -119,6 +119,11 @@ func (b *guarded) VerifyBackup(ctx context.Context, q wire.VerifyBackup) (wire.V
 	return b.Broker.VerifyBackup(ctx, q)
 }
 
+func (b *guarded) ResumeDeletions(ctx context.Context) error {
+	b.note("ResumeDeletions")
+	return b.Broker.ResumeDeletions(ctx)
+}
+
 func (b *guarded) DeleteBackup(ctx context.Context, q wire.BackupRef) (wire.DeletedBackup, error) {
 	b.note("DeleteBackup")
 	return b.Broker.DeleteBackup(ctx, q)
@@ -265,6 +270,8 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindFinishUpgrade:      {&wire.FinishUpgrade{}, "Alter cluster", nil},
 		wire.KindGossipKeys:         {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindRotateGossipKey:    {&wire.RotateGossipKey{}, "Alter cluster", nil},
+
+		wire.KindResumeDeletions: {&wire.Empty{}, "Alter cluster", nil},
 
 		wire.KindBackupStatus:  {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindCreateBackup:  {&wire.CreateBackup{}, "Alter cluster", nil},

@@ -119,6 +119,7 @@ var requests = []request{
 	{wire.KindDescribeMirrors, "describe_mirrors", rights.DescribeMirrors, asCall((*call).describeMirrors)},
 	{wire.KindCreateMirror, "create_mirror", rights.CreateMirror, asCall((*call).createMirror)},
 	{wire.KindChangeMirror, "change_mirror", rights.ChangeMirror, asCall((*call).changeMirror)},
+	{wire.KindResumeDeletions, "resume_deletions", rights.ResumeDeletions, bareCall((*call).resumeDeletions)},
 }
 
 // unknownRequest stands for all kinds without a row in requests.

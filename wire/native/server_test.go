@@ -91,7 +91,7 @@ func TestInvalidRequestGetsErrorAndConnectionStaysOpen(t *testing.T) {
 		p := connect().greet()
 		bare := []wire.Kind{
 			wire.KindPing, wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate,
-			wire.KindBackupStatus, wire.KindListBackups,
+			wire.KindBackupStatus, wire.KindListBackups, wire.KindResumeDeletions,
 		}
 		for _, kind := range native.RequestKinds() {
 			if slices.Contains(bare, kind) {

@@ -161,6 +161,7 @@ var (
 	DescribeBackups = &Action{Name: "DescribeBackups", Cluster: describe}
 	VerifyBackup    = &Action{Name: "VerifyBackup", Cluster: describe}
 	CreateBackup    = &Action{Name: "CreateBackup", Cluster: alter, Logged: always}
+	ResumeDeletions = &Action{Name: "ResumeDeletions", Cluster: alter, Logged: always}
 	DeleteBackup    = &Action{Name: "DeleteBackup", Cluster: alter, Logged: always}
 	RestoreBackup   = &Action{Name: "RestoreBackup", Cluster: alter, Logged: always}
 )

@@ -59,7 +59,7 @@ func (f features) settings() map[string]string {
 	}
 	if f.Tiering {
 		settings["remote.storage.url"], settings["remote.log.storage.system.enable"] = tierURL, "true"
-		settings["remote.log.manager.task.interval.ms"] = "2000"
+		settings["remote.log.manager.task.interval.ms"], settings["store.delete.delay.ms"] = "2000", "2000"
 	}
 	if f.Backups {
 		settings["backup.url"] = backupURL

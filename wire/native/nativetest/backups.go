@@ -79,6 +79,9 @@ func (b *Broker) VerifyBackup(_ context.Context, req wire.VerifyBackup) (wire.Ve
 	return wire.VerifiedBackup{Backup: c.backups.kept[i]}, nil
 }
 
+// ResumeDeletions does nothing.
+func (*Broker) ResumeDeletions(context.Context) error { return nil }
+
 // DeleteBackup removes a backup from the list.
 func (b *Broker) DeleteBackup(_ context.Context, ref wire.BackupRef) (wire.DeletedBackup, error) {
 	c := b.cluster
