@@ -78,7 +78,7 @@ func Start(cfg Config) (b *Backups, err error) {
 	}
 	b.ctx, b.stop = context.WithCancel(cfg.Sys.Lost())
 	b.watch = cfg.Twins.Watch(b.ctx, twin.Place{
-		Name: "backups", URL: b.url, Used: usesStore, Delay: expiryDelay,
+		Name: "backup", URL: b.url, Used: usesStore, Delay: expiryDelay,
 		Open: func() (objects.Store, error) {
 			store, err := b.OpenStore(b.url, b.access)
 			return objects.Retrying(store), err

@@ -87,7 +87,7 @@ func Start(cfg Config) (t *Tiers, err error) {
 	}
 	t.ctx, t.stop = context.WithCancel(cfg.Sys.Lost())
 	t.watch = cfg.Twins.Watch(t.ctx, twin.Place{
-		Name: "tiers", URL: t.url, Open: t.Store, Used: (*metadata.Local).UsesTierStore, Delay: (*metadata.Local).DeleteDelay,
+		Name: "tier", URL: t.url, Open: t.Store, Used: (*metadata.Local).UsesTierStore, Delay: (*metadata.Local).DeleteDelay,
 	})
 	t.copying = newPacer(cfg.Sys, func() int64 { return t.settings().CopyRate })
 	t.fetching = newPacer(cfg.Sys, func() int64 { return t.settings().FetchRate })
