@@ -128,7 +128,7 @@ func (b *tierBed) lookUp(timestamp int64) wire.ListedOffset {
 }
 
 func (b *tierBed) keys(suffix string) []string {
-	return slices.DeleteFunc(b.bucket.Keys(""), func(key string) bool { return !strings.HasSuffix(key, suffix) })
+	return slices.DeleteFunc(b.bucket.Keys("tiered/tiers/"), func(key string) bool { return !strings.HasSuffix(key, suffix) })
 }
 
 func (b *tierBed) awaitObjects(data, manifests int) {

@@ -159,6 +159,10 @@ func (l *Log) expired(s *segment, cfg *LogConfig, now time.Time) (bool, error) {
 	if cfg.RetentionAge < 0 {
 		return false, nil
 	}
+	old := func(millis int64) bool { return now.UnixMilli()-millis > cfg.RetentionAge.Milliseconds() }
+	if cfg.Tiered && old(l.modifiedMillis(s)) { // the store keeps the records, so a timestamp in the future need not hold them here
+		return true, nil
+	}
 	if older, err := l.mayBeOlder(s, now.UnixMilli()-cfg.RetentionAge.Milliseconds()); !older {
 		return false, err
 	}
@@ -166,7 +170,6 @@ func (l *Log) expired(s *segment, cfg *LogConfig, now time.Time) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	old := func(millis int64) bool { return now.UnixMilli()-millis > cfg.RetentionAge.Milliseconds() }
 	switch {
 	case largest.timestamp >= 0 && !old(largest.timestamp):
 		return false, nil

@@ -84,7 +84,15 @@ func (l *Log) SealedBelow(offset wire.Offset) wire.Offset {
 // ExpiredBelow returns the end of the segments below an offset that a retention with the given limits would remove,
 // or 0 if there are none. A negative limit means none.
 func (l *Log) ExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, now time.Time) (wire.Offset, error) {
-	cfg := &LogConfig{RetentionAge: age, RetentionBytes: bytes}
+	return l.expiredBelow(offset, &LogConfig{RetentionAge: age, RetentionBytes: bytes}, now)
+}
+
+// LocallyExpiredBelow is like ExpiredBelow, for a limit that only moves records to the store.
+func (l *Log) LocallyExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, now time.Time) (wire.Offset, error) {
+	return l.expiredBelow(offset, &LogConfig{RetentionAge: age, RetentionBytes: bytes, Tiered: true}, now)
+}
+
+func (l *Log) expiredBelow(offset wire.Offset, cfg *LogConfig, now time.Time) (wire.Offset, error) {
 	for {
 		first, _, _, _ := l.segmentAt(0)
 		_, end, err := l.countExpired(cfg, now, offset)
@@ -92,6 +100,14 @@ func (l *Log) ExpiredBelow(offset wire.Offset, age time.Duration, bytes int64, n
 			return end, err
 		}
 	}
+}
+
+// RetentionEnd returns the end of the segments that ApplyRetention would remove, or 0. Only the appender may call it.
+func (l *Log) RetentionEnd(now time.Time, highWatermark wire.Offset) (end wire.Offset) {
+	if n, _ := l.countDue(now, highWatermark); n > 0 {
+		_, _, end, _ = l.segmentAt(n - 1)
+	}
+	return end
 }
 
 // ProducersAt is like RecoverProducers, for the state at an offset. Any goroutine may call it at any time. Without

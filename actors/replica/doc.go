@@ -26,6 +26,7 @@
 //	host.go, host_*.go            starts, changes and stops replicas when the metadata changes
 //	inquiries.go                  while this broker has no lease, asks the others whether it still leads
 //	tiering.go, history.go        the part of a replica in tiered storage, and reads from both tiers
+//	proof.go                      a replica asks the store before it removes or skips uploaded records
 //	mirroring.go                  the part of a leader in a mirror
 //	backups.go                    the end of a partition for a backup; filling.go fills a log from a backup
 //	browsing.go                   reads records that the console shows

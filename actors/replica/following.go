@@ -141,7 +141,25 @@ func (r *replicaActor) onProbe(ctx actor.Context, m *wire.Probe) {
 
 func (r *replicaActor) onTruncate(ctx actor.Context, m *wire.Truncate) {
 	if r.acceptsLeader(ctx, m.Sender, m.LeaderEpoch) {
-		r.performFollower(r.follower.Truncate(m, r.log))
+		r.followTruncate(m)
+	}
+}
+
+// followTruncate passes a Truncate to the rules. A Reset that removes or skips uploaded records waits for a proof.
+func (r *replicaActor) followTruncate(m *wire.Truncate) {
+	if r.proof.reset = nil; m.Reset && !r.log.StartLost() && r.removable(m.To) < m.To {
+		r.proof.reset = m
+		return
+	}
+	r.performFollower(r.follower.Truncate(m, r.log))
+}
+
+// followStart removes the records that the leader has removed. A tiered log keeps them until there is a proof.
+func (r *replicaActor) followStart() {
+	if start := r.removable(r.follower.LogStartOffset()); start > r.log.StartOffset() {
+		if err := r.log.AdvanceStart(start); err != nil {
+			r.logger.Error("log start cannot be advanced", "offset", start, "err", err)
+		}
 	}
 }
 
@@ -222,10 +240,8 @@ func (r *replicaActor) performFollower(effects replica.FollowerEffects) {
 	if effects.Advanced {
 		r.log.SetHighWatermark(effects.HighWatermark)
 	}
-	if start := effects.LogStart; start != wire.NoOffset && start > r.log.StartOffset() {
-		if err := r.log.AdvanceStart(start); err != nil {
-			r.logger.Error("log start cannot be advanced", "offset", start, "err", err)
-		}
+	if effects.LogStart != wire.NoOffset {
+		r.followStart()
 	}
 	r.publishCommitted()
 	if effects.Reply != nil && r.upstream != nil {

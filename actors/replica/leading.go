@@ -68,6 +68,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	epoch := msg.leadership.LeaderEpoch
 	if r.leader != nil && epoch == r.epoch {
 		r.mirror = msg.mirror
+		r.acceptStart()
 		begun := r.streams.follow(msg)
 		r.perform(r.leader.Changed(msg.leadership, r.sys.Now()))
 		r.log.KeepDeletions(r.leader.Needed())
@@ -84,7 +85,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 		return
 	}
 	r.epoch, r.mirror = epoch, msg.mirror
-	r.log.AcceptStart()
+	r.acceptStart()
 	var effects replica.Effects
 	r.leader, effects = newLeader(msg.leadership, replica.LogState{
 		Start: r.log.StartOffset(), End: r.log.EndOffset(), Flushed: r.log.FlushedOffset(),
@@ -269,7 +270,11 @@ func (r *replicaActor) onLogSynced(msg *logSynced) {
 }
 
 func (r *replicaActor) onApplyRetention() {
-	start, _, err := r.log.ApplyRetention(r.sys.Now(), r.leader.HighWatermark())
+	now, below := r.sys.Now(), r.leader.HighWatermark()
+	if r.partition.Tier() != nil {
+		below = r.removable(r.log.RetentionEnd(now, below))
+	}
+	start, _, err := r.log.ApplyRetention(now, below)
 	if err != nil {
 		r.logger.Error("retention failed", "err", err)
 		return

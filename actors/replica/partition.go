@@ -35,7 +35,8 @@ type Partition struct {
 	confirmed atomic.Pointer[time.Time]
 	actor     atomic.Pointer[actor.PID] // the replica actor in any role; nil while there is none
 
-	tier atomic.Pointer[tier.Head] // see Tier
+	tier     atomic.Pointer[tier.Head] // see Tier
+	unproven atomic.Pointer[error]     // see Unproven
 
 	appended *appendCount // bytes and records appended to all partitions of the topic on this broker
 

@@ -48,6 +48,7 @@ type replicaActor struct {
 	epoch      wire.LeaderEpoch // highest epoch in which the replica has led or followed
 	configured *configure       // newest configuration that arrived while the log was being opened
 	next       any              // becomeLeader or becomeFollower that arrived while the log was being opened or truncated
+	proof      proof
 
 	leader   *recordedLeader // nil unless leading
 	follower *recordedFollower
@@ -132,6 +133,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 	switch msg := ctx.Message().(type) {
 	case *actor.Stopping:
 		r.leave(wire.NoHint)
+		r.abandonProof()
 	case *actor.Stopped, *actor.Restarting:
 	case *produceMsg:
 		msg.Buffer.Release()
@@ -142,6 +144,8 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		r.onDescribeProducers(msg)
 	case *configure:
 		r.onConfigure(msg)
+	case *proofEnded:
+		r.onProofEnded(ctx, msg)
 	case *expireProducers:
 		r.onExpireProducers(msg)
 	case *wire.Append: // not lost: the leader will ask where this log ends, and send the batches again
@@ -228,7 +232,7 @@ func (r *replicaActor) takeRole(ctx actor.Context) {
 // has lost records because of damage. When a broker registers, all its replicas leave the ISR. So a replica that is in the
 // ISR has caught up since then.
 func (r *replicaActor) clearLoss(isr []wire.BrokerID) {
-	if !r.log.LostDurable() || !slices.Contains(isr, r.sys.Self) {
+	if !r.log.LostDurable() || !slices.Contains(isr, r.sys.Self) || r.startsAboveTier() {
 		return
 	}
 	log, logger, owner, send := r.log, r.logger, r.owner, r.sys.Send
@@ -273,6 +277,9 @@ func (r *replicaActor) onConfigure(msg *configure) {
 	r.partition.tier.Store(msg.tier)
 	if r.leader != nil {
 		r.perform(r.leader.Configure(msg.minISR))
+	}
+	if r.follower != nil && r.producers != nil { // the leader's start can arrive before its head
+		r.followStart()
 	}
 }
 

@@ -21,6 +21,8 @@ type Tiers interface {
 	URL() string
 	Status(wire.TopicPartition) (wire.TierStatus, bool)
 	Reader(wire.TopicPartition, *tier.Head) remote.Reader
+	// Prove returns an error unless this broker's store shows the uploaded records in [from, to).
+	Prove(ctx context.Context, part *Partition, from, to wire.Offset) error
 	// Trim returns once the controller has decided the command.
 	Trim(context.Context, metadata.TrimTier) error
 }
@@ -58,14 +60,35 @@ func (r *replicaActor) logStart() wire.Offset {
 
 // yieldsToTier replaces the log of a new leader if it does not continue the tier. The replica leads afterwards.
 func (r *replicaActor) yieldsToTier(msg *becomeLeader) bool {
-	if msg.tier == nil || msg.tier.ContinuedBy(r.log, msg.leadership.UncleanEpoch) {
+	if r.proof.role = nil; msg.tier == nil || msg.tier.ContinuedBy(r.log, msg.leadership.UncleanEpoch) {
 		return false
+	}
+	if r.removable(msg.tier.End) < msg.tier.End {
+		r.proof.role = msg
+		r.behavior.Become(r.waiting)
+		// The start of the broker must not wait for the store.
+		r.sys.Send(r.owner, &replicaReady{partition: r.partition.TP.Partition, run: r.run, epoch: msg.leadership.LeaderEpoch})
+		return true
 	}
 	r.logger.Warn("new leader lacks records that remote storage has, and continues after them",
 		"leader_epoch", msg.leadership.LeaderEpoch, "leo", r.log.EndOffset(), "offset", msg.tier.End)
 	r.next = msg
 	r.truncate(&replica.Truncation{To: msg.tier.End, Reset: true, Below: wire.NoOffset})
 	return true
+}
+
+// startsAboveTier reports whether records are missing between the tier and the log. Until the head has settled that,
+// the log must remember whether its disk has lost them; see tier.Head.Reach.
+func (r *replicaActor) startsAboveTier() bool {
+	head := r.partition.Tier()
+	return head != nil && !head.Empty() && r.log.StartOffset() > head.End
+}
+
+// acceptStart declares that no other replica will supply the records before a leader's log.
+func (r *replicaActor) acceptStart() {
+	if !r.startsAboveTier() {
+		r.log.AcceptStart()
+	}
 }
 
 // followTier removes the local records that a new head has deleted, or that local retention can now remove.

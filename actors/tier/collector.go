@@ -6,11 +6,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Warning returns a sentence for the health of the cluster if an upload of this broker stands still, or a download has
-// failed. Otherwise it returns "". Like Status, it may read the disk.
+// Warning returns a sentence for the health of the cluster if an upload of this broker stands still, or its store does not
+// return records. Otherwise it returns "". Like Status, it may read the disk.
 func (t *Tiers) Warning() string {
 	t.mu.Lock()
 	led := slices.Collect(maps.Values(t.led))
@@ -26,7 +27,7 @@ func (t *Tiers) Warning() string {
 		}
 	}
 	if len(stalls) == 0 {
-		return unreadable
+		return cmp.Or(unreadable, t.storeWarning())
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(stalls)), func(a, b *partition) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.leader.Partition, b.leader.Partition))
@@ -37,6 +38,24 @@ func (t *Tiers) Warning() string {
 	}
 	return fmt.Sprintf("%sthe upload of %s stands still, so the records stay on disk; see troupe explain partition %s %d",
 		wire.TierWarningPrefix, which, first.topic, first.leader.Partition)
+}
+
+// storeWarning returns a sentence if the store does not show this broker the uploaded records, or "".
+func (t *Tiers) storeWarning() (warning string) {
+	t.Partitions.Each(func(p *replica.Partition) bool {
+		if err := p.Unproven(); err != nil {
+			warning = max(warning, fmt.Sprintf("the store does not show the uploaded records of %s/%d to this broker, "+
+				"so its replica neither frees nor skips them: %v", p.Topic, p.TP.Partition, err))
+		}
+		return true
+	})
+	if problem := t.identity.problem.Load(); problem != nil {
+		warning = cmp.Or(warning, (*problem).Error())
+	}
+	if warning == "" {
+		return ""
+	}
+	return wire.TierWarningPrefix + warning + "; see troupe doctor"
 }
 
 // Collect returns the figures for the metrics, or nil if this broker has no store.

@@ -12,7 +12,7 @@
 //	scheduler.go  the actor: which partition gets a job, and when
 //	visit.go      the steps of a leader; upload.go and sweep.go have the long ones
 //	dropped.go    deletes the tiers of deleted topics, on the controller's broker
-//	witness.go    notices a wrong store
+//	witness.go    proves that the store is the right one, and has the records
 //	transfers.go  limits the rates
 //	status.go     what operators see, with collector.go and probe.go; collector.go sums it up, and probe.go tests the store
 package tier
@@ -48,7 +48,9 @@ type Tiers struct {
 	stop              context.CancelFunc
 	scheduler         *actor.PID
 	copying, fetching pacer
-	buffers           sync.Pool // *[]byte for data objects
+	buffers           sync.Pool     // *[]byte for data objects
+	proofs            chan struct{} // has an element for each running proof
+	identity          identity
 
 	mu       sync.Mutex
 	led      map[wire.TopicPartition]*partition // only the scheduler changes the map
@@ -65,6 +67,8 @@ type Config struct {
 	Static     map[string]string // the broker's own configuration
 	// OpenStore opens a store; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
+	// ProbeAll makes all brokers test their stores.
+	ProbeAll func(context.Context) []wire.StoreProbe
 	// Kept returns which keys of the store the complete backups need. The sweeper calls it after it has seen an image
 	// without a running backup. If Kept is nil, they need none.
 	Kept func(context.Context) (func(key string) bool, error)
@@ -89,6 +93,7 @@ func Start(cfg Config) (t *Tiers, err error) {
 	t.watch = cfg.Twins.Watch(t.ctx, twin.Place{
 		Name: "tier", URL: t.url, Open: t.Store, Used: (*metadata.Local).UsesTierStore, Delay: (*metadata.Local).DeleteDelay,
 	})
+	t.proofs, t.identity.turn = make(chan struct{}, parallelProofs), make(chan struct{}, 1)
 	t.copying = newPacer(cfg.Sys, func() int64 { return t.settings().CopyRate })
 	t.fetching = newPacer(cfg.Sys, func() int64 { return t.settings().FetchRate })
 	t.cache = remote.NewCache(remote.CacheConfig{
@@ -98,6 +103,9 @@ func Start(cfg Config) (t *Tiers, err error) {
 			return remote.Limits{Bytes: s.CacheBytes, Downloads: s.Readers, Patience: s.ListTimeout}
 		},
 	})
+	if t.url != "" {
+		cfg.Sys.Go(t.watchStore)
+	}
 	t.scheduler, err = cfg.Sys.SpawnVital("tiers", func() actor.Actor { return &scheduler{Tiers: t} })
 	return t, err
 }

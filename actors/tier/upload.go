@@ -2,8 +2,8 @@ package tier
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
-	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
@@ -20,8 +20,8 @@ func (t *Tiers) due(log *storage.Log, head *tier.Head, config *tier.Config, stab
 	if b.Bytes, _, err = log.SizeBetween(head.End, stable); err != nil {
 		return 0, err
 	}
-	if b.Expired, err = log.ExpiredBelow(stable, config.Local.Age, config.Local.Bytes, now); err == nil && config.Delays() {
-		b.Lagged, err = log.ExpiredBelow(stable, config.Lag.Age, config.Lag.Bytes, now)
+	if b.Expired, err = log.LocallyExpiredBelow(stable, config.Local.Age, config.Local.Bytes, now); err == nil && config.Delays() {
+		b.Lagged, err = log.LocallyExpiredBelow(stable, config.Lag.Age, config.Lag.Bytes, now)
 	}
 	return config.Due(b), err
 }
@@ -32,9 +32,8 @@ func (v *visit) upload() (more bool, err error) {
 		return false, errLater
 	}
 	m, err := v.manifest()
-	// A bucket that has had the manifest is the right one, but a directory can be unmounted at any time.
-	if err == nil && (v.head.Empty() || strings.HasPrefix(v.t.url, "file:")) {
-		err = v.t.recognize(v.ctx)
+	if err == nil && v.head.Empty() {
+		err = v.t.approve(v.ctx)
 	}
 	if err != nil {
 		return false, err
@@ -47,6 +46,9 @@ func (v *visit) upload() (more bool, err error) {
 	if err == nil {
 		err = v.put(0, func() error { return v.folder.Put(v.ctx, &x) })
 	}
+	if err == nil {
+		err = v.confirm(&x.Proposal.Next)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -57,6 +59,23 @@ func (v *visit) upload() (more bool, err error) {
 	}
 	v.noteSuccess(false, v.t.Sys.Now())
 	return v.head.End < due, nil
+}
+
+// confirm returns an error unless the cluster's store has the objects of an upload. The success of a put proves nothing:
+// a gateway can answer each request with status 200, and a directory can be unmounted at any time.
+func (v *visit) confirm(next *tier.Head) (err error) {
+	if v.loaded = nil; !v.head.Empty() {
+		_, err = v.manifest()
+	} else if err = v.t.recognize(v.ctx); err == nil {
+		err = v.t.identify(v.ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if err := v.folder.Prove(v.ctx, next, v.head.End, next.End); err != nil {
+		return fmt.Errorf("the store has accepted an upload, but does not show it: %w", err)
+	}
+	return nil
 }
 
 // putRecords puts the next data object, if records are due. It also returns the end of all due records.

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -121,7 +122,7 @@ func (v *visit) manifest() (m *tier.Manifest, err error) {
 			v.surveyed = 0
 			err = fmt.Errorf("%w; all brokers need the same %s, and a directory must be shared", err, metadata.KeyTierURL)
 		}
-		if errors.Is(err, objects.ErrNotFound) || errors.Is(err, remote.ErrDamaged) {
+		if remote.Lacks(err) {
 			err = fmt.Errorf("%w; if the object is lost for good, delete the records below offset %d", err, v.head.End)
 		}
 	}
@@ -142,6 +143,11 @@ func (v *visit) check() (uploads bool, err error) {
 	}
 	if v.noteCleaning(err) && v.ctx.Err() == nil {
 		v.logger().Warn("cannot delete from remote storage", "err", err)
+	}
+	if !v.t.identity.hasMark.Load() {
+		if err := v.t.approve(v.ctx); err != nil {
+			return false, err
+		}
 	}
 	v.waitsFor(wire.TierLog, v.t.Sys.Now())
 	due, err := v.t.due(v.view.Log, &v.head, &v.config, v.view.LastStable)
@@ -171,13 +177,9 @@ func (v *visit) reconcile() error {
 			return err
 		}
 	}
-	if before, start := v.head, v.localStart(); before.ID == 0 || start > before.End {
-		if err := v.commit(before.Skip(start)); err != nil {
+	if v.head.ID == 0 || v.localStart() > v.head.End {
+		if err := v.reachLog(); err != nil {
 			return err
-		}
-		if !before.Empty() {
-			v.logger().Error("records are neither on the leader's disk nor in remote storage; consumers skip them",
-				"from", before.End, "to", start)
 		}
 	}
 	if v.head.ID == 0 { // tiering was turned off and on again
@@ -187,6 +189,28 @@ func (v *visit) reconcile() error {
 		v.progress = progress{surveyed: v.head.ID}
 	}
 	return nil
+}
+
+// reachLog begins a tier, or moves its end up to the leader's local start.
+func (v *visit) reachLog() error {
+	if _, err := v.manifest(); err != nil { // a store without this manifest may lack later ones, too
+		return err
+	}
+	before, start := v.head, v.localStart()
+	p, certain := before.Reach(v.leader.LeaderEpoch, start, v.view.Log.StartLost())
+	if !certain {
+		return fmt.Errorf("since the recovery of the cluster, the offsets %d to %d are neither in the store nor on the leader's disk: "+
+			"put their objects back, or delete the records below offset %d", before.End, start-1, start)
+	}
+	err := v.commit(p)
+	switch {
+	case err != nil || before.Empty():
+	case p.Next.Empty():
+		v.logger().Warn("log starts later, because this leader had deleted the older records before tiering was turned on", "offset", start)
+	default:
+		v.logger().Error("records are neither on the leader's disk nor in remote storage; consumers skip them", "from", before.End, "to", start)
+	}
+	return err
 }
 
 // survey adopts what the store has beyond the head. Usually the newest objects show that there is nothing.
@@ -203,9 +227,12 @@ func (v *visit) survey() error {
 	outdated := slices.ContainsFunc(names, func(n tier.Name) bool { return n.Tier == before.ID && before.Outdated(n, epoch) })
 	complete := (before.Empty() || slices.Contains(names, before.Manifest)) && v.localStart() <= before.End
 	if complete && !outdated && !before.Doubted {
+		if before.Empty() {
+			return v.t.recognize(v.ctx)
+		}
 		return nil
 	}
-	if names, err = v.list(0); err != nil {
+	if names, err = v.listIdentified(); err != nil {
 		return err
 	}
 	p, needed, err := before.Adopt(epoch, v.localStart(), tier.Found{
@@ -219,6 +246,19 @@ func (v *visit) survey() error {
 			"dir", v.folder.Prefix(before.ID))
 	}
 	return err
+}
+
+// listIdentified lists all groups. It returns an error if the store may be the wrong one.
+func (v *visit) listIdentified() ([]tier.Name, error) {
+	unknown := v.t.identify(v.ctx) // before and after the listing, since a share can come or go at any time
+	names, err := v.list(0)
+	if err != nil || slices.ContainsFunc(names, func(n tier.Name) bool { return n.Kind == tier.KindManifest }) {
+		return names, err
+	}
+	if !v.head.Empty() && !v.head.Doubted {
+		return names, nil // the next step reports the missing manifest
+	}
+	return names, cmp.Or(unknown, v.t.identify(v.ctx))
 }
 
 // list returns the objects of the head's tier, and of the tier of its manifest, from a group on.

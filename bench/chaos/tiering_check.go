@@ -107,7 +107,7 @@ func (t *tiering) deleteTopics(ctx context.Context) error {
 		_, deleteErr := t.admin.DeleteTopics(ctx, t.topics...) // a repetition does no harm
 		left, err := t.nemesis.store.Objects.List(ctx, "")
 		for _, o := range left {
-			if !strings.Contains(o.Key, "/claims/") {
+			if strings.Contains(o.Key, "/tiers/") {
 				err = fmt.Errorf("%d objects remain, such as %s", len(left), o.Key)
 			}
 		}

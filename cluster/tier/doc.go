@@ -15,7 +15,7 @@
 //
 //   - The objects of a head exist, and have only committed batches below the last stable offset (upload.go).
 //   - The start and the end of a head never fall (head.go).
-//   - A replica removes only records below the end of a committed head.
+//   - A replica removes only records below the end of a committed head, once its store has shown them (Head.Removable).
 //   - An offset in the store never gets another record: the tier wins over an unclean leader (Head.ContinuedBy).
 //   - An object is deleted only if no later head can name it (sweep.go).
 //

@@ -1,6 +1,10 @@
 package tier
 
-import "github.com/troupe-mq/troupe/wire"
+import (
+	"math"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // ID is the random number in the keys of a partition's objects. A partition gets a new ID each time that tiering is
 // turned on. So even two clusters with the same cluster id and topic ids use different keys.
@@ -84,9 +88,24 @@ func (h *Head) moveStart(to wire.Offset) {
 	}
 }
 
-// Skip proposes to move the tier end up to the leader's local start, without an upload. That is how the tier of a log
-// with deleted records begins. If the tier is not empty, the leader's disk has lost the records between. The older
-// records then stay, and readers skip the gap.
+// Reach proposes a head that ends no earlier than the leader's log starts. The store has no records beyond the head.
+//
+// Usually the leader has deleted the records between, and all older ones, before this tier began. Another replica still
+// had some of them, and has uploaded these. The log then starts later, so that it has no gap.
+//
+// Two cases are no reason to delete the history. If the leader's disk has lost its start, readers skip the lost records.
+// And after a recovery, the store may be incomplete: Reach returns false, and an operator has to decide.
+func (h *Head) Reach(epoch wire.LeaderEpoch, localStart wire.Offset, startLost bool) (Proposal, bool) {
+	p := h.Skip(localStart)
+	lost := startLost || epoch == h.Manifest.Epoch // the leader still had the records at its own last upload
+	if h.Empty() || localStart <= h.End || lost {
+		return p, true
+	}
+	p.Next.moveStart(localStart)
+	return p, epoch-h.Manifest.Epoch < wire.RecoveredEpochs
+}
+
+// Skip proposes to move the tier end up to the leader's local start, without an upload. The older records stay.
 func (h *Head) Skip(localStart wire.Offset) Proposal {
 	p := h.Propose()
 	if localStart > h.End {
@@ -100,6 +119,19 @@ type LocalLog interface {
 	StartOffset() wire.Offset
 	EndOffset() wire.Offset
 	EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd
+}
+
+// Removable returns the highest offset at which a replica may let its log start. The store has just shown the replica's
+// records below the offset "proven", which is NoOffset without such a proof.
+func (h *Head) Removable(log LocalLog, proven wire.Offset) wire.Offset {
+	switch start, end := log.StartOffset(), log.EndOffset(); {
+	case h.Empty() && start == end:
+		return math.MaxInt64
+	case proven >= end:
+		return max(start, h.End)
+	default:
+		return max(start, h.Start, min(proven, h.End))
+	}
 }
 
 // ContinuedBy reports whether a replica may lead with its log. Otherwise the replica must first replace the log by an

@@ -98,3 +98,38 @@ func TestOnlyLogWithRecordsOfTierContinuesIt(t *testing.T) {
 		}
 	}
 }
+
+func TestReachLeavesGapOnlyForRecordsThatDiskHasLost(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch         wire.LeaderEpoch
+		lost, certain bool
+		start         wire.Offset
+	}{
+		"deleted before the tiering": {1, false, true, 50},
+		"lost by the disk":           {1, true, true, 0},
+		"lost while leading":         {0, false, true, 0},
+		"missing after a recovery":   {wire.RecoveredEpochs, false, false, 50},
+	} {
+		p := newPartition(t, 2)
+		proposal, certain := p.head.Reach(c.epoch, 50, c.lost)
+		if p.accept(proposal); certain != c.certain || p.head.Start != c.start || p.head.End != 50 {
+			t.Errorf("%s: head = %+v, certain: %t; want the offsets %d to 50, %t", name, p.head, certain, c.start, c.certain)
+		}
+	}
+}
+
+func TestReplicaRemovesOnlyDeletedOrProvenRecords(t *testing.T) {
+	head := newPartition(t, 5).head.Trim(10, 0)
+	for name, c := range map[string]struct{ start, end, proven, want wire.Offset }{
+		"no proof":              {0, 70, wire.NoOffset, 10},
+		"a part":                {0, 70, 30, 30},
+		"more than the tier":    {0, 70, 60, 50},
+		"all of a short log":    {0, 20, 20, 50},
+		"new replica, no proof": {0, 0, wire.NoOffset, 10},
+		"new replica":           {0, 0, 0, 50},
+	} {
+		if got := head.Removable(localLog{start: c.start, end: c.end}, c.proven); got != c.want {
+			t.Errorf("%s: log may start at %d, want %d", name, got, c.want)
+		}
+	}
+}

@@ -6,6 +6,7 @@
 // A group has the objects of 256 sequence numbers, so that no listing grows with the history.
 //
 //	folder.go            keys; calls that wait for the store
+//	proof.go             checks that the store has objects
 //	format.go            manifests, pages and lists of aborted transactions
 //	object.go            builds a data object from a log
 //	reader.go, chunk.go  reads records and searches by time; never waits for the store
@@ -53,6 +54,9 @@ var suffixes = map[tier.Kind]string{tier.KindData: "data", tier.KindPage: "page"
 
 // Root returns the prefix of all objects of a cluster's tiers.
 func Root(cluster string) string { return url.PathEscape(cluster) + "/tiers/" }
+
+// Marks returns the prefix of the objects that mark a store as the one with a cluster's tiers.
+func Marks(cluster string) string { return url.PathEscape(cluster) + "/marks/" }
 
 // Prefix returns the prefix of all objects of a tier.
 func (f Folder) Prefix(id tier.ID) string {

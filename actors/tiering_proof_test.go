@@ -1,0 +1,289 @@
+package actors
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/objects"
+	"github.com/troupe-mq/troupe/storage/objects/objectstest"
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
+	"github.com/troupe-mq/troupe/wire/slow"
+)
+
+// mountPoint is a store that a test can replace while its broker runs.
+type mountPoint struct{ store atomic.Pointer[objects.Store] }
+
+func (m *mountPoint) mount(s objects.Store) { m.store.Store(&s) }
+func (m *mountPoint) now() objects.Store    { return *m.store.Load() }
+
+func (m *mountPoint) Put(ctx context.Context, key string, content []byte) error {
+	return m.now().Put(ctx, key, content)
+}
+
+func (m *mountPoint) Get(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
+	return m.now().Get(ctx, key, position, length)
+}
+
+func (m *mountPoint) List(ctx context.Context, prefix string) ([]objects.Object, error) {
+	return m.now().List(ctx, prefix)
+}
+
+func (m *mountPoint) Folders(ctx context.Context, prefix string) ([]string, error) {
+	return m.now().Folders(ctx, prefix)
+}
+
+func (m *mountPoint) Delete(ctx context.Context, keys ...string) error {
+	return m.now().Delete(ctx, keys...)
+}
+
+// startWith starts a stopped broker with a store of its own.
+func (b *tierBed) startWith(id wire.BrokerID, store objects.Store) *mountPoint {
+	m := new(mountPoint)
+	m.mount(store)
+	b.stores = map[string]objects.Store{"file:///tiers": m}
+	b.start(id)
+	b.stores = nil
+	return m
+}
+
+// swallowing is a store that confirms the puts of keys with a suffix, and drops them.
+type swallowing struct {
+	objects.Store
+	suffix string
+}
+
+func (s swallowing) Put(ctx context.Context, key string, content []byte) error {
+	if strings.HasSuffix(key, s.suffix) {
+		return nil
+	}
+	return s.Store.Put(ctx, key, content)
+}
+
+// shortening is a store that loses the last byte of each data object.
+type shortening struct{ objects.Store }
+
+func (s shortening) Put(ctx context.Context, key string, content []byte) error {
+	if strings.HasSuffix(key, ".data") {
+		content = content[:len(content)-1]
+	}
+	return s.Store.Put(ctx, key, content)
+}
+
+// webPage answers each request with success.
+type webPage struct{ swallowing }
+
+func (webPage) Get(context.Context, string, int64, int64) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader("<html>Down for maintenance</html>")), nil
+}
+
+func (b *tierBed) warns(text string) bool {
+	return slices.ContainsFunc(b.any().ClusterHealth(b.t.Context()).Warnings, func(w string) bool { return strings.Contains(w, text) })
+}
+
+func (b *tierBed) awaitWarning(text string) {
+	b.t.Helper()
+	b.awaitAtMost(time.Minute, "health warns: "+text, func() bool { time.Sleep(time.Second); return b.warns(text) })
+}
+
+func (b *tierBed) awaitNoWarning() {
+	b.t.Helper()
+	b.awaitAtMost(time.Minute, "the warning has ended", func() bool { time.Sleep(time.Second); return !b.warns(wire.TierWarningPrefix) })
+}
+
+func (b *tierBed) awaitProblem(leader wire.BrokerID, text string) {
+	b.t.Helper()
+	b.await("the leader reports: "+text, func() bool {
+		s, _ := b.members[leader].tiers.Status(b.tp())
+		return strings.Contains(s.Problem, text)
+	})
+}
+
+func (b *tierBed) expectOnDisk(id wire.BrokerID, start, end wire.Offset) {
+	b.t.Helper()
+	if log := b.logOn(id, b.orders); log.StartOffset() != start || log.EndOffset() != end {
+		b.t.Fatalf("broker %d has the offsets %d to %d, want %d to %d", id, log.StartOffset(), log.EndOffset(), start, end)
+	}
+}
+
+func TestUploadToLyingStoreIsRepeatedOnceStoreIsRight(t *testing.T) {
+	for name, lying := range map[string]func(objects.Store) objects.Store{
+		"web page":        func(objects.Store) objects.Store { return webPage{swallowing{objectstest.NewMemory(), ""}} },
+		"drops data":      func(s objects.Store) objects.Store { return swallowing{s, ".data"} },
+		"drops manifests": func(s objects.Store) objects.Store { return swallowing{s, ".manifest"} },
+		"shortens data":   func(s objects.Store) objects.Store { return shortening{s} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+				b.kill(1)
+				m := b.startWith(1, b.bucket)
+				for _, uploaded := range []wire.Offset{0, 20} {
+					m.mount(lying(b.bucket))
+					b.enable()
+					b.write(5)
+					b.awaitWarning("stands still")
+					b.expectOnDisk(1, uploaded, uploaded+20)
+					m.mount(b.bucket)
+					b.offload()
+					b.awaitNoWarning()
+				}
+				if got := len(b.readAll()); got != 10 {
+					t.Errorf("partition has %d batches, want 10", got)
+				}
+			})
+		})
+	}
+}
+
+func TestFirstUploadWaitsUntilBrokersShareStore(t *testing.T) {
+	withTierBed(t, 2, onlyFirst, func(_ *testing.T, b *tierBed) {
+		b.kill(2)
+		m := b.startWith(2, objectstest.NewMemory())
+		b.write(5)
+		b.enable()
+		b.awaitProblem(1, "brokers 1 and 2 do not see the same store")
+		b.awaitObjects(0, 0)
+		m.mount(b.bucket)
+		b.offload()
+	})
+}
+
+func TestLeaderKeepsRecordsThatStoreHasLostSinceTheirUpload(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.write(12)
+		b.set("remote.storage.enable", "true")
+		b.await("the sealed segments are uploaded", func() bool { return b.head().End > 0 })
+		key := b.keys(".data")[0]
+		content := b.bucket.Remove(key)
+		b.enable()
+		b.awaitWarning(key)
+		b.expectOnDisk(1, 0, 48)
+		_ = b.bucket.Put(t.Context(), key, content) // the store has no fault
+		b.offload()
+		b.awaitNoWarning()
+		b.bucket.Remove(b.lead().tiers.Reader(b.tp(), nil).Folder.Key(b.head().Manifest))
+		b.awaitWarning("lacks the objects") // although the partition is idle
+	})
+}
+
+func TestFollowerWithAnotherStoreNeitherFreesNorSkipsRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas   []wire.BrokerID
+		meanwhile  int // batches while the follower is down
+		start, end wire.Offset
+	}{
+		"in sync":                   {[]wire.BrokerID{1, 2}, 0, 4, 8},
+		"behind the leader's start": {[]wire.BrokerID{1, 2}, 1, 4, 8},
+		"new":                       {onlyFirst, 1, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTierBed(t, 2, c.replicas, func(_ *testing.T, b *tierBed) {
+				b.enable()
+				b.write(1)
+				b.offload()
+				b.set("local.retention.bytes", "-2")
+				b.write(1)
+				time.Sleep(10 * time.Second) // for the follower's checkpoint
+				if b.kill(2); c.meanwhile > 0 {
+					b.inSync(b.orders, 1, 1)
+					b.write(c.meanwhile)
+				}
+				b.enable()
+				b.offload()
+				m := b.startWith(2, objectstest.NewMemory())
+				b.move(1, 2)
+				b.awaitWarning("neither frees nor skips")
+				b.expectOnDisk(2, c.start, c.end)
+				m.mount(b.bucket)
+				b.awaitNoWarning()
+				b.inSync(b.orders, 1, 2)
+				b.expectOnDisk(2, b.head().End, b.head().End)
+			})
+		})
+	}
+}
+
+func TestUncleanLeaderKeepsItsLogUntilStoreShowsTier(t *testing.T) {
+	slow.Test(t)
+	withTierBed(t, 5, []wire.BrokerID{4, 5}, func(_ *testing.T, b *tierBed) {
+		b.set("unclean.leader.election.enable", "true")
+		b.write(2)
+		time.Sleep(10 * time.Second) // for the follower's checkpoint
+		b.kill(5)
+		b.inSync(b.orders, 1, 1)
+		b.write(2)
+		want := b.readAll()
+		b.enable()
+		b.offload()
+		b.kill(4)
+		m := b.startWith(5, objectstest.NewMemory())
+		time.Sleep(time.Minute) // for the election
+		b.awaitWarning("neither frees nor skips")
+		b.expectOnDisk(5, 0, 8)
+		m.mount(b.bucket)
+		b.awaitNoWarning()
+		b.expectBatches(want)
+	})
+}
+
+func TestLogHasNoGapAfterTieringOffOnAndElection(t *testing.T) {
+	withTierBed(t, 2, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.write(30)
+		b.set("remote.storage.enable", "true")
+		b.await("the sealed segments are uploaded", func() bool { return b.head().End > 0 })
+		b.move(1, 2)
+		b.inSync(b.orders, 1, 2)
+		start := b.logOn(2, b.orders).StartOffset()
+		want := b.readAll()[start/4:]
+		b.set("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		b.set("remote.storage.enable", "true", "remote.copy.lag.ms", "-1", "remote.copy.lag.bytes", "1500")
+		b.await("the oldest segments are uploaded again", func() bool { return b.head().End > 0 })
+		if end := b.head().End; end >= start {
+			t.Fatalf("second tier ends at %d, want an end below the follower's start %d", end, start)
+		}
+		b.move(2)
+		b.await("the log starts later", func() bool { return b.lookUp(wire.EarliestTimestamp).Offset == start })
+		b.expectBatches(want)
+	})
+}
+
+func TestHistoryOutlastsLossOfOldestLocalSegment(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.enable()
+		b.write(1)
+		b.offload()
+		b.hang()
+		b.write(12)
+		time.Sleep(10 * time.Second) // for the checkpoint
+		b.kill(1)
+		if err := b.disks[1].Remove("/data/orders-0/00000000000000000004.log"); err != nil {
+			t.Fatal(err)
+		}
+		b.start(1)
+		time.Sleep(10 * time.Second)
+		b.kill(1) // the next process must still know of the loss
+		b.bucket.SetFault(nil)
+		b.start(1)
+		if b.offload(); b.head().Start != 0 {
+			t.Errorf("head = %+v, want the start 0", b.head())
+		}
+	})
+}
+
+func TestFutureTimestampDelaysOnlyTotalRetention(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(_ *testing.T, b *tierBed) {
+		var early record.Builder
+		early.Append(time.Now().Add(50*time.Minute).UnixMilli(), nil, []byte("early"), nil)
+		b.commitBatch(b.orders, early.Finish(wire.NoProducer, -1, -1), "")
+		want := b.readAll()
+		b.set("remote.storage.enable", "true", "local.retention.ms", "1000", "retention.ms", "1000")
+		b.offload()
+		time.Sleep(5 * time.Second)
+		b.expectBatches(want)
+	})
+}
