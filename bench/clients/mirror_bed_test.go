@@ -289,6 +289,7 @@ func (b *mirrorBed) settings(c *testbed.Cluster, topic string) map[string]string
 	for _, key := range mirror.CopiedKeys() {
 		settings[key] = described.Configs[key]
 	}
+	delete(settings, "message.decompression.check.enable") // Kafka has no such key
 	return settings
 }
 

@@ -136,3 +136,25 @@ func TestDeletionOfMirrorKeepsPromotedTopics(t *testing.T) {
 	c.equal("topics", c.img.TopicNames(), []string{"u"})
 	c.equal("epoch of the promotion", c.state("u").Partitions[0].PromotedEpoch, wire.LeaderEpoch(2005))
 }
+
+func TestTimesForOffsetsOfGroupsAreStoredOnlyAfterUpgrade(t *testing.T) {
+	for _, level := range []uint16{versionInheritedOffsets - 1, versionInheritedOffsets} {
+		c, lost, reverse := newMirroring(t), lostRecords, createOld()
+		c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: level}})
+		lost.Stop.From, reverse.Config.Reverse = 120, true
+		var want mirror.Replacement
+		if level == versionInheritedOffsets {
+			want = mirror.Replacement{At: c.env.Now, From: 120}
+		}
+		c.do(c.interrupt(0, lost))
+		c.equal("first offset that may differ", c.state("t").Partitions[0].Stop.From, want.From)
+		c.expect(action(wire.MirrorRestart), "")
+		c.expect(action(wire.MirrorForce), "")
+		c.equal("time of the promotion", c.state("t").Forced, want.At)
+		c.expect(action(wire.MirrorDelete), "")
+		c.expect(reverse, "")
+		c.expect(c.sync(atSource("t", 2)), "")
+		c.equal("time of the takeover", c.state("t").TakenOver, want.At)
+		c.equal("replacement", c.state("t").Partitions[0].Replaced, want)
+	}
+}
