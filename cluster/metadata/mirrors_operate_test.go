@@ -120,7 +120,8 @@ func TestRestartAndResumeChangeOnlyStoppedPartitions(t *testing.T) {
 	c.equal("stop of the other partition", c.state("t").Partitions[0].Stop, damaged.Stop)
 	c.expect(action(wire.MirrorResume), "")
 	c.ignores("stop from before the resume", late)
-	c.equal("partitions", c.state("t").Partitions, []mirror.Partition{running, {RestartEpoch: 1006, RestartOffset: 7, Began: c.env.Now}})
+	restarted := mirror.Partition{RestartEpoch: 1006, RestartOffset: 7, Began: c.env.Now, Replaced: mirror.Replacement{At: c.env.Now}}
+	c.equal("partitions", c.state("t").Partitions, []mirror.Partition{running, restarted})
 	c.equal("epochs", []wire.LeaderEpoch{c.epoch("t", 0), c.epoch("t", 1), c.epoch("u", 1)}, []wire.LeaderEpoch{1006, 1006, 1005})
 }
 

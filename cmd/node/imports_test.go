@@ -103,7 +103,7 @@ var mayImport = map[string][]string{
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/mirror": {
-		"wire", "cluster/mirror", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
+		"wire", "wire/record", "cluster/mirror", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
 	},
 	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "actors/system", "actors/controller"},
 	"actors/tier": {
