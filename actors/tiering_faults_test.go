@@ -153,13 +153,17 @@ func (b *tierBed) goBack() (all []fetchedBatch) {
 	return all
 }
 
+func (b *tierBed) recoverCluster() {
+	b.offline(1, func(dir *storage.Dir) error {
+		_, err := controller.RecoverMetadata(b.disks[1], []*storage.Dir{dir}, controller.RecoveryTarget{})
+		return err
+	})
+}
+
 func TestRecoveredClusterAdoptsNewestManifest(t *testing.T) {
 	withTierBed(t, 1, onlyFirst, func(_ *testing.T, b *tierBed) {
 		want := b.goBack()
-		b.offline(1, func(dir *storage.Dir) error {
-			_, err := controller.RecoverMetadata(b.disks[1], []*storage.Dir{dir}, controller.RecoveryTarget{})
-			return err
-		})
+		b.recoverCluster()
 		b.start(1)
 		b.expectBatches(want)
 		b.trim(60)

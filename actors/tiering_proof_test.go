@@ -287,3 +287,69 @@ func TestFutureTimestampDelaysOnlyTotalRetention(t *testing.T) {
 		b.expectBatches(want)
 	})
 }
+
+// recoverToNow uploads ten batches, and then recovers the stopped cluster from the disk that it has now.
+func (b *tierBed) recoverToNow() (all []fetchedBatch) {
+	time.Sleep(time.Second)
+	b.kill(1)
+	old := b.copyOfStoppedDisk(1)
+	b.start(1)
+	b.set("retention.ms", "-1")
+	b.enable()
+	b.write(10)
+	b.offload()
+	all = b.readAll()
+	b.kill(1)
+	b.disks[1] = old
+	b.recoverCluster()
+	return all
+}
+
+func TestRecoveredClusterWaitsWhileStoreIsEmpty(t *testing.T) {
+	for _, uploaded := range []int{0, 1} {
+		withTierBed(t, 1, onlyFirst, func(_ *testing.T, b *tierBed) {
+			b.enable()
+			b.write(uploaded)
+			b.offload()
+			want := b.recoverToNow()
+			m := b.startWith(1, objectstest.NewMemory())
+			b.awaitProblem(1, "no sign that this cluster has used it")
+			m.mount(b.bucket)
+			b.expectBatches(want)
+		})
+	}
+}
+
+func TestRecoveryToMetadataFromBeforeTieringFindsHistory(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(_ *testing.T, b *tierBed) {
+		b.set("retention.ms", "1000") // must not apply to the history
+		want := b.recoverToNow()
+		b.bucket.SetFault(func(string, string) error { time.Sleep(200 * time.Millisecond); return nil }) // slower than an election
+		b.start(1)
+		time.Sleep(10 * time.Second)
+		b.bucket.SetFault(nil)
+		b.expectBatches(want)
+		b.trim(40)
+		b.awaitObjects(0, 0)
+	})
+}
+
+func TestHistoryIsFoundInStoreThatIsMountedAfterRecovery(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.write(2)
+		want := b.recoverToNow()[:2]
+		m := b.startWith(1, objectstest.NewMemory())
+		b.write(1)
+		want = append(want, b.readAll()[2])
+		b.trim(8) // stands in for the local retention of the lost metadata
+		m.mount(b.bucket)
+		b.await("the log starts at 0 again", func() bool { return b.lookUp(wire.EarliestTimestamp).Offset == 0 })
+		b.expectBatches(want)
+		b.set("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		b.kill(1)
+		b.start(1)
+		if time.Sleep(5 * time.Second); b.head().ID != 0 {
+			t.Errorf("head after tiering was turned off = %+v, want none", b.head())
+		}
+	})
+}

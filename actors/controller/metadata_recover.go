@@ -36,7 +36,8 @@ type MetadataSurvey struct {
 	Members       []wire.Member // registered addresses of the cluster ports
 	Topics        int
 	Partitions    int
-	Blank         bool // only the empty snapshot from before the cluster's first change can be read
+	Blank         bool             // only the empty snapshot from before the cluster's first change can be read
+	Uploaded      map[string]int64 // bytes in tiered storage, for each tiered topic
 }
 
 // SurveyMetadata reads the metadata log in a log directory. The caller must have locked the directory.
@@ -172,7 +173,21 @@ func (l *offlineLog) survey() MetadataSurvey {
 			s.Members = append(s.Members, wire.Member{Broker: b.ID, Address: r.ClusterAddress})
 		}
 	}
+	s.Uploaded = uploadedBytes(l.image)
 	return s
+}
+
+func uploadedBytes(image *metadata.Image) map[string]int64 {
+	bytes := make(map[string]int64)
+	for _, name := range image.TopicNames() {
+		topic, _ := image.Topic(name)
+		for number := range topic.Partitions {
+			if head, tiered := image.Tier(wire.TopicPartition{Topic: topic.ID, Partition: number}); tiered {
+				bytes[name] += head.Bytes
+			}
+		}
+	}
+	return bytes
 }
 
 func (l *offlineLog) brokersOf(raftIDs []uint64) []wire.BrokerID {

@@ -40,8 +40,8 @@ func (h *Host) reportLogEnds(image *metadata.Local) {
 			h.unreported = true // a restored topic waits until an earlier topic with its name is removed
 			continue
 		}
-		if part.view.Load() != nil {
-			h.awaitEndOfLeadership()
+		if tiers := h.Partitions.Tiers; part.view.Load() != nil || tiers != nil && tiers.Searching() {
+			h.recheckSoon()
 			continue
 		}
 		log := part.Log()
@@ -64,9 +64,9 @@ func (h *Host) reportLogEnds(image *metadata.Local) {
 	h.Controller.RequestError(command, func(err error) { h.Sys.Send(h.self, &reported{err: err}) })
 }
 
-// awaitEndOfLeadership makes the broker actor look again for a replica that cannot be reported yet, because its actor has not
-// learned that it no longer leads. The partition has no leader until this report, so no further image may come.
-func (h *Host) awaitEndOfLeadership() {
+// recheckSoon makes the broker actor look again for a replica that cannot be reported yet: its actor has not learned that it no
+// longer leads, or its tier may still be found. The partition has no leader until this report, so no further image may come.
+func (h *Host) recheckSoon() {
 	if !h.rechecking {
 		h.rechecking = true
 		h.Sys.SendAfter(recheckAfter, h.self, &recheckTick{})

@@ -23,6 +23,8 @@ type Tiers interface {
 	Reader(wire.TopicPartition, *tier.Head) remote.Reader
 	// Prove returns an error unless this broker's store shows the uploaded records in [from, to).
 	Prove(ctx context.Context, part *Partition, from, to wire.Offset) error
+	// Searching reports whether the broker still looks for tiers that a recovery has lost.
+	Searching() bool
 	// Trim returns once the controller has decided the command.
 	Trim(context.Context, metadata.TrimTier) error
 }

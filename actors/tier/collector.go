@@ -49,8 +49,10 @@ func (t *Tiers) storeWarning() (warning string) {
 		}
 		return true
 	})
-	if problem := t.identity.problem.Load(); problem != nil {
-		warning = cmp.Or(warning, (*problem).Error())
+	for _, problem := range []*error{t.identity.problem.Load(), t.search.problem.Load()} {
+		if problem != nil {
+			warning = cmp.Or(warning, textOf(*problem))
+		}
 	}
 	if warning == "" {
 		return ""

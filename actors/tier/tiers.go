@@ -13,6 +13,7 @@
 //	visit.go      the steps of a leader; upload.go and sweep.go have the long ones
 //	dropped.go    deletes the tiers of deleted topics, on the controller's broker
 //	witness.go    proves that the store is the right one, and has the records
+//	detached.go   finds the tiers that a recovery has lost
 //	transfers.go  limits the rates
 //	status.go     what operators see, with collector.go and probe.go; collector.go sums it up, and probe.go tests the store
 package tier
@@ -51,6 +52,7 @@ type Tiers struct {
 	buffers           sync.Pool     // *[]byte for data objects
 	proofs            chan struct{} // has an element for each running proof
 	identity          identity
+	search            search
 
 	mu       sync.Mutex
 	led      map[wire.TopicPartition]*partition // only the scheduler changes the map
@@ -150,6 +152,9 @@ func (t *Tiers) Trim(ctx context.Context, order metadata.TrimTier) error {
 
 // ImageChanged informs the scheduler of what concerns it. The broker actor calls it after it has published an image.
 func (t *Tiers) ImageChanged(before, image *metadata.Local, delta *metadata.Delta) {
+	if t.Searching() && t.registered(image) {
+		t.search.begin.Do(func() { t.Sys.Go(t.searchDetached) })
+	}
 	changed := &partitionsChanged{}
 	for _, d := range delta.Topics {
 		first := wire.TopicPartition{Topic: d.ID}

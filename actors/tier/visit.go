@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 
 	"github.com/troupe-mq/troupe/actors/replica"
@@ -172,6 +171,11 @@ func (v *visit) localStart() wire.Offset {
 
 // reconcile makes the head agree with the store and with the leader's log.
 func (v *visit) reconcile() error {
+	if v.head.ID == 0 && v.image.RecoveryEpoch() > 0 && !v.t.search.ended.Load() { // a new tier would hide a detached one
+		if err := cmp.Or(v.t.attach(v.ctx, v.leader.Topic), v.refresh()); err != nil {
+			return err
+		}
+	}
 	if v.head.ID != 0 && (v.surveyed != v.head.ID || v.localStart() > v.head.End) {
 		if err := v.survey(); err != nil {
 			return err
@@ -220,24 +224,22 @@ func (v *visit) survey() error {
 	if !before.Empty() {
 		from = before.Manifest.Sequence
 	}
-	names, err := v.list(remote.GroupOf(from))
+	found, err := v.list(remote.GroupOf(from))
 	if err != nil {
 		return err
 	}
-	outdated := slices.ContainsFunc(names, func(n tier.Name) bool { return n.Tier == before.ID && before.Outdated(n, epoch) })
-	complete := (before.Empty() || slices.Contains(names, before.Manifest)) && v.localStart() <= before.End
+	outdated := slices.ContainsFunc(found.Objects, func(n tier.Name) bool { return n.Tier == before.ID && before.Outdated(n, epoch) })
+	complete := (before.Empty() || slices.Contains(found.Objects, before.Manifest)) && v.localStart() <= before.End
 	if complete && !outdated && !before.Doubted {
 		if before.Empty() {
 			return v.t.recognize(v.ctx)
 		}
 		return nil
 	}
-	if names, err = v.listIdentified(); err != nil {
+	if found, err = v.listIdentified(); err != nil {
 		return err
 	}
-	p, needed, err := before.Adopt(epoch, v.localStart(), tier.Found{
-		Objects: names, Pages: v.pages, Manifest: func(n tier.Name) (*tier.Manifest, error) { return v.folder.Manifest(v.ctx, n) },
-	})
+	p, needed, err := before.Adopt(epoch, v.localStart(), found)
 	if err != nil || !needed {
 		return err
 	}
@@ -249,34 +251,24 @@ func (v *visit) survey() error {
 }
 
 // listIdentified lists all groups. It returns an error if the store may be the wrong one.
-func (v *visit) listIdentified() ([]tier.Name, error) {
+func (v *visit) listIdentified() (tier.Found, error) {
 	unknown := v.t.identify(v.ctx) // before and after the listing, since a share can come or go at any time
-	names, err := v.list(0)
-	if err != nil || slices.ContainsFunc(names, func(n tier.Name) bool { return n.Kind == tier.KindManifest }) {
-		return names, err
+	found, err := v.list(0)
+	if err != nil || slices.ContainsFunc(found.Objects, func(n tier.Name) bool { return n.Kind == tier.KindManifest }) {
+		return found, err
 	}
 	if !v.head.Empty() && !v.head.Doubted {
-		return names, nil // the next step reports the missing manifest
+		return found, nil // the next step reports the missing manifest
 	}
-	return names, cmp.Or(unknown, v.t.identify(v.ctx))
+	return found, cmp.Or(unknown, v.t.identify(v.ctx))
 }
 
 // list returns the objects of the head's tier, and of the tier of its manifest, from a group on.
-func (v *visit) list(from int64) (names []tier.Name, err error) {
-	ids := []tier.ID{v.head.ID}
+func (v *visit) list(from int64) (tier.Found, error) {
 	if v.borrowsManifest() {
-		ids = append(ids, v.head.Manifest.Tier)
+		return v.folder.Find(v.ctx, from, v.head.ID, v.head.Manifest.Tier)
 	}
-	for _, id := range ids {
-		err := v.folder.EachGroup(v.ctx, id, func(group int64) bool { return group >= from }, func(listed remote.Listing) error {
-			names = slices.AppendSeq(names, maps.Keys(listed))
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return names, nil
+	return v.folder.Find(v.ctx, from, v.head.ID)
 }
 
 // retain applies the topic's retention to both tiers.

@@ -197,12 +197,9 @@ func differing(self wire.BrokerID, probes []wire.StoreProbe) (err error) {
 // no records move.
 func (t *Tiers) watchStore() {
 	for t.Sys.Pause(t.ctx, watchInterval) {
-		var problem *error
 		if t.registered(t.Sys.Image.Load()) {
-			if err := t.recognize(t.ctx); err != nil {
-				problem = &err
-			}
+			err := t.recognize(t.ctx)
+			t.identity.problem.Store(&err)
 		}
-		t.identity.problem.Store(problem)
 	}
 }

@@ -70,6 +70,7 @@ const (
 	CommandClaimStores           CommandKind = 51
 	CommandConfirmClaim          CommandKind = 52
 	CommandResumeDeletions       CommandKind = 53
+	CommandAttachTiers           CommandKind = 55
 )
 
 // Limits of commands and replies, in bytes.
@@ -134,6 +135,7 @@ var commandCodecs = [256]struct {
 	CommandEndRestore:            {command[EndRestore], errorReply},
 	CommandAdvanceTier:           {command[AdvanceTier], errorReply},
 	CommandTrimTier:              {command[TrimTier], errorReply},
+	CommandAttachTiers:           {command[AttachTiers], errorReply},
 	CommandForgetTiers:           {command[ForgetTiers], errorReply},
 	CommandCreateMirror:          {command[CreateMirror], errorReply},
 	CommandChangeMirror:          {command[ChangeMirror], errorReply},

@@ -85,6 +85,7 @@ func everyCommand() []struct {
 		{ClaimStores{Claimant{2, 3}}, nil},
 		{ConfirmClaim{7, "a twin"}, nil},
 		{ResumeDeletions{}, nil},
+		{AttachTiers{tp[0].Topic, []tier.ID{4, 5}}, nil},
 		{ForgetTiers{[]DroppedTier{{tp[0], 5}}}, nil},
 		{CreateMirror{someMirror.MirrorConfig, someMirror.Login, "source", 1 << 63, true}, err},
 		{ChangeMirror{wire.ChangeMirror{Name: "old", Action: wire.MirrorRestart, Topics: []string{"t"}, Partitions: []int32{1}, Offset: 2, DeleteTopics: true}}, err},

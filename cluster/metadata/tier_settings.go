@@ -149,7 +149,7 @@ func (img *Image) validateTiering(name string, before, next []Setting, src sourc
 	if changed(keyCleanupPolicy) && compacts(next, src) {
 		return wire.Errorf(wire.InvalidConfig, "a compacted topic cannot have %s=true: cleanup.policy must be delete or empty", keyTiered)
 	}
-	for _, keys := range []tierLimitKeys{{"retention.ms", keyLocalAge, keyCopyLagAge}, {"retention.bytes", keyLocalBytes, keyCopyLagBytes}} {
+	for _, keys := range ageAndSizeKeys {
 		if err := keys.validate(next, src); err != nil && changed(keys.total, keys.local, keys.lag, keyCopyDisabled) {
 			return err
 		}
@@ -177,6 +177,8 @@ func (img *Image) allowsTiering(name string, src sources) error {
 
 // tierLimitKeys are the keys of the three limits of a tiered topic, either for the age or for the size.
 type tierLimitKeys struct{ total, local, lag string }
+
+var ageAndSizeKeys = []tierLimitKeys{{"retention.ms", keyLocalAge, keyCopyLagAge}, {"retention.bytes", keyLocalBytes, keyCopyLagBytes}}
 
 func (k tierLimitKeys) validate(own []Setting, src sources) error {
 	of := func(key string) int64 { return topicValue(key, own, src).number() }

@@ -10,6 +10,7 @@ import (
 func (AdvanceTier) commandKind() CommandKind { return CommandAdvanceTier }
 func (TrimTier) commandKind() CommandKind    { return CommandTrimTier }
 func (ForgetTiers) commandKind() CommandKind { return CommandForgetTiers }
+func (AttachTiers) commandKind() CommandKind { return CommandAttachTiers }
 
 func (f *codec) tierHead(h *tier.Head) {
 	f.structure(func(f *codec) {
@@ -40,6 +41,11 @@ func (c *TrimTier) fields(f *codec) {
 	f.structure(c.TierLeader.fields)
 	number(f, &c.Before)
 	number(f, &c.LastEpoch)
+}
+
+func (c *AttachTiers) fields(f *codec) {
+	f.topicID(&c.Topic)
+	list(f, &c.IDs, func(id *tier.ID, f *codec) { number(f, id) })
 }
 
 func (c *ForgetTiers) fields(f *codec)    { list(f, &c.Tiers, (*DroppedTier).fields) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/amount"
 )
 
 // recoveryJSON is the output of cluster recover --json: what a stopped broker knows of its cluster.
@@ -36,6 +38,8 @@ type recoveryJSON struct {
 	Damage        string               `json:"damage"`      // damage of the metadata log; "" without any
 	Recovered     bool                 `json:"recovered"`   // this run has recovered the cluster
 	KeptAs        string               `json:"kept_as"`     // directory with the old metadata, after a recovery
+	// LeftBehind has the uploaded bytes of each tiered topic, with --new-cluster.
+	LeftBehind map[string]int64 `json:"left_behind,omitempty"`
 }
 
 type recoveryBrokerJSON struct {
@@ -59,7 +63,8 @@ You may lose:
 - records. The metadata no longer say which replicas have all acknowledged records. So a partition has no leader at
   first. It waits for its replicas to return, and then the replica with the most complete log becomes leader.
   Acknowledged records that this replica lacks are lost.
-The recovered metadata may include changes that were never committed.
+The recovered metadata may include changes that were never committed. If they are from before a topic was tiered, the
+brokers find its history in the store, and turn tiering on again with unlimited retention: set the retention again.
 
 Afterwards start this broker, and then the others. A broker with a new disk needs the flag --join. Brokers with old
 disks keep their partitions, and move their old metadata to a directory whose name ends in -set-aside. Half a
@@ -71,7 +76,7 @@ side stays: see "troupe cluster yield --help".
 
 For a drill or a test, run recover with --new-cluster on a copy of a broker's directories. The copy gets a new cluster
 id and keeps no address of the original, so it can run beside the original. "troupe cluster yield --to-cluster" adds
-copies of further brokers.
+copies of further brokers. The uploaded records of tiered topics stay with the original.
 
 Recover also repairs the only voter of a cluster if its metadata log is damaged. It keeps the log up to the
 damage.`
@@ -153,6 +158,9 @@ func recoverCluster(ctx context.Context, std streams, recovery *node.Recovery, y
 		what = fmt.Sprintf("Broker %d leaves cluster %s and becomes the only voter of a new cluster. Do this only with a copy of the directories. "+
 			"This cannot be undone.", shown.BrokerID, shown.ClusterID)
 	}
+	if len(shown.LeftBehind) > 0 {
+		what += " Of its tiered topics, the new cluster has only the records on the disks."
+	}
 	if err := confirm(ctx, std, yes, what); err != nil {
 		return err
 	}
@@ -164,9 +172,9 @@ func recoverCluster(ctx context.Context, std streams, recovery *node.Recovery, y
 		return fmt.Errorf("%w; run the command again to continue", err)
 	}
 	if asJSON {
-		shown = newRecoveryJSON(recovery)
-		shown.Recovered, shown.KeptAs = true, kept
-		return writeJSON(std.out, shown)
+		done := newRecoveryJSON(recovery)
+		done.Recovered, done.KeptAs, done.LeftBehind = true, kept, shown.LeftBehind
+		return writeJSON(std.out, done)
 	}
 	if id := recovery.Found.ClusterID; id != shown.ClusterID {
 		_, err = fmt.Fprintf(std.out, "\nBroker %d is the only voter of the new cluster %s. The old metadata are kept in\n  %s\n"+
@@ -186,6 +194,9 @@ func newRecoveryJSON(recovery *node.Recovery) recoveryJSON {
 		ClusterID: found.ClusterID, BrokerID: int32(found.Broker), RecoveryEpoch: found.RecoveryEpoch,
 		LastTerm: found.Term, LastIndex: found.Index, Committed: found.Committed, Voters: []int32{}, Learners: []int32{},
 		Topics: found.Topics, Partitions: found.Partitions, Brokers: []recoveryBrokerJSON{}, Interrupted: recovery.Interrupted,
+	}
+	if recovery.NewCluster {
+		shown.LeftBehind = found.Uploaded
 	}
 	var damage *storage.WALDamage
 	if errors.As(recovery.Damage, &damage) {
@@ -240,6 +251,10 @@ func printRecovery(out io.Writer, shown *recoveryJSON) error {
 	}
 	if shown.Interrupted {
 		facts = append(facts, []string{"interrupted", "an earlier recovery did not finish; without --dry-run, recover continues it"})
+	}
+	for _, topic := range slices.Sorted(maps.Keys(shown.LeftBehind)) {
+		facts = append(facts, []string{"left behind", fmt.Sprintf("the history of %s in tiered storage (%s); the new cluster gets only the records on the disks",
+			topic, amount.Size(shown.LeftBehind[topic]))})
 	}
 	var rows [][]string
 	for _, b := range shown.Brokers {

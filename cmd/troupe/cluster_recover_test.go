@@ -122,3 +122,16 @@ func TestErrorsOfRecoverCommandSayWhatToDoNext(t *testing.T) {
 		{"cluster recover extra", exitUsage, "one argument too many"},
 	})
 }
+
+func TestNewClusterNamesTieredHistoryThatItLeavesBehind(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	b := startBroker(t, t.TempDir(), "--set", "remote.storage.url=file://"+t.TempDir())
+	must(t, "", "topic", "create", "old", "--config=remote.storage.enable=true", "--bootstrap="+b.ready["kafka"])
+	b.stop(t, syscall.SIGTERM)
+	args := []string{"cluster", "recover", "--data", b.ready["data"], "--new-cluster"}
+	expectOutput(t, exitDone, "the history of old in tiered storage", append(args, "--dry-run")...)
+	if done := fromJSON[recoveryJSON](t, must(t, "", append(args, "--yes", "--json")...)); len(done.LeftBehind) != 1 {
+		t.Errorf("left behind = %v, want the topic old", done.LeftBehind)
+	}
+}

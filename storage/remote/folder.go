@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"path"
 	"slices"
@@ -61,6 +62,35 @@ func Marks(cluster string) string { return url.PathEscape(cluster) + "/marks/" }
 // Prefix returns the prefix of all objects of a tier.
 func (f Folder) Prefix(id tier.ID) string {
 	return fmt.Sprintf("%s%s/%d-%016x/", Root(f.Cluster), f.Topic, f.Partition, id)
+}
+
+// TiersOf returns the IDs of a topic's tiers in a store, by partition.
+func TiersOf(ctx context.Context, store objects.Store, cluster string, topic wire.TopicID) (map[int32][]tier.ID, error) {
+	names, err := store.Folders(ctx, fmt.Sprintf("%s%s/", Root(cluster), topic))
+	ids := make(map[int32][]tier.ID)
+	for _, name := range names {
+		var partition int32
+		var id tier.ID
+		if _, err := fmt.Sscanf(name, "%d-%x", &partition, &id); err == nil {
+			ids[partition] = append(ids[partition], id)
+		}
+	}
+	return ids, err
+}
+
+// Find lists the objects of some tiers, from a group on.
+func (f Folder) Find(ctx context.Context, from int64, ids ...tier.ID) (tier.Found, error) {
+	found := tier.Found{Pages: f.Pages(ctx), Manifest: func(n tier.Name) (*tier.Manifest, error) { return f.Manifest(ctx, n) }}
+	for _, id := range ids {
+		err := f.EachGroup(ctx, id, func(group int64) bool { return group >= from }, func(listed Listing) error {
+			found.Objects = slices.AppendSeq(found.Objects, maps.Keys(listed))
+			return nil
+		})
+		if err != nil {
+			return tier.Found{}, err
+		}
+	}
+	return found, nil
 }
 
 func (f Folder) groupPrefix(id tier.ID, group int64) string {
