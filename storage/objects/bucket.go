@@ -20,6 +20,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -34,6 +35,10 @@ const (
 // sharedTransport has the connections of all buckets, so that a store needs no closing.
 var sharedTransport = sync.OnceValues(func() (*http.Transport, error) { return minio.DefaultTransport(true) })
 
+var lookups = map[string]minio.BucketLookupType{
+	"auto": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS,
+}
+
 // bucket is a Store in S3.
 type bucket struct {
 	client   *minio.Client
@@ -41,20 +46,21 @@ type bucket struct {
 	prefix   string // "", or ends with a slash
 	endpoint string // for errors
 	access   Access
+	putting  minio.PutObjectOptions
 }
 
 // openBucket returns a bucket. metadataService is "" except in tests.
-func openBucket(place *url.URL, access Access, metadataService string) (Store, error) {
+func openBucket(place *url.URL, access Access, transport http.RoundTripper, metadataService string) (Store, error) {
 	endpoint, err := parseEndpoint(access.Endpoint)
 	if err != nil {
 		return nil, err
 	}
-	transport, err := sharedTransport()
-	if err != nil {
-		return nil, err
+	lookup, known := lookups[cmp.Or(access.Addressing, "auto")]
+	if !known {
+		return nil, errors.New("the addressing of S3 must be \"auto\", \"path\" or \"virtual\"")
 	}
 	options := &minio.Options{
-		Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: 1,
+		Secure: endpoint.Scheme == "https", Transport: checkedAnswers{transport}, MaxRetries: 1, BucketLookup: lookup,
 		Region: cmp.Or(access.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion),
 	}
 	// Neither source falls back on another one, so static keys never lead to the instance metadata service.
@@ -72,12 +78,21 @@ func openBucket(place *url.URL, access Access, metadataService string) (Store, e
 	default:
 		return nil, errors.New("the source of the credentials of S3 must be \"static\" or \"instance\"")
 	}
+	regional := s3utils.GetRegionFromURL(*endpoint) != ""
+	if regional && strings.HasPrefix(endpoint.Host, "s3") && !strings.HasPrefix(endpoint.Host, "s3express") {
+		options.Transport = givenHost{options.Transport, endpoint.Host, place.Host, options.Region, options.Creds}
+	}
 	client, err := minio.New(endpoint.Host, options)
 	if err != nil {
 		return nil, fmt.Errorf("use the endpoint %s: %w", endpoint, err)
 	}
+	client.SetS3EnableDualstack(!regional || strings.Contains(endpoint.Host, "dualstack"))
+	putting := minio.PutObjectOptions{DisableContentSha256: true}
+	if access.KMSKeyID != "" {
+		putting.ServerSideEncryption, _ = encrypt.NewSSEKMS(access.KMSKeyID, nil) // fails only with a context
+	}
 	prefix := strings.TrimPrefix(place.Path+"/", "/")
-	return &bucket{client: client, name: place.Host, prefix: prefix, endpoint: endpoint.String(), access: access}, nil
+	return &bucket{client: client, name: place.Host, prefix: prefix, endpoint: endpoint.String(), access: access, putting: putting}, nil
 }
 
 // parseEndpoint returns the scheme and the host of an endpoint. An error has no part of the text.
@@ -119,7 +134,7 @@ func (b *bucket) Put(ctx context.Context, key string, content []byte) error {
 	body := &upload{ctx: ctx, rest: bytes.NewReader(content)}
 	defer body.end()
 	_, err := minio.Core{Client: b.client}.PutObject(ctx, b.name, b.prefix+key, body, int64(len(content)),
-		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{DisableContentSha256: true})
+		base64.StdEncoding.EncodeToString(sum[:]), "", b.putting)
 	return b.explain(ctx, "write", key, err)
 }
 
@@ -264,7 +279,7 @@ func (b *bucket) explain(ctx context.Context, verb, key string, err error) error
 	case isAnswer && answer.Code == minio.NoSuchKey && verb == "read":
 		err = ErrNotFound
 	case isAnswer:
-		if kind := permanentKind(answer); kind != nil {
+		if kind := kindOf(answer); kind != nil {
 			err = fmt.Errorf("%w: %s", kind, b.describe(answer))
 		} else {
 			err = errors.New(b.describe(answer))
@@ -273,9 +288,9 @@ func (b *bucket) explain(ctx context.Context, verb, key string, err error) error
 	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", verb, b.name, b.prefix, key, b.endpoint, err)
 }
 
-// permanentKind returns ErrFull or ErrRefused, or nil if a repetition may succeed. The error of one key in a bulk delete
+// kindOf returns ErrFull, ErrRefused, ErrBusy, or nil for other passing errors. The error of one key in a bulk delete
 // has a code, but no status.
-func permanentKind(answer minio.ErrorResponse) error {
+func kindOf(answer minio.ErrorResponse) error {
 	switch answer.Code {
 	case "QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity":
 		return ErrFull
@@ -287,7 +302,9 @@ func permanentKind(answer minio.ErrorResponse) error {
 	switch status := answer.StatusCode; {
 	case status == http.StatusInsufficientStorage:
 		return ErrFull
-	case status == http.StatusRequestTimeout || status == http.StatusTooManyRequests || status == http.StatusTemporaryRedirect:
+	case status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests:
+		return ErrBusy
+	case status == http.StatusRequestTimeout || status == http.StatusTemporaryRedirect:
 		return nil
 	case status >= 300 && status < 500 || status == http.StatusNotImplemented:
 		return ErrRefused

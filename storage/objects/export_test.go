@@ -1,5 +1,7 @@
 package objects
 
+import "net/http"
+
 const (
 	MaxAbandonedCalls = maxAbandonedCalls
 	TemporaryPrefix   = temporaryPrefix
@@ -16,5 +18,14 @@ func OpenWithMetadataService(url string, access Access, service string) (Store, 
 	if err != nil {
 		return nil, err
 	}
-	return openBucket(place, access, service)
+	return openBucket(place, access, new(http.Transport), service)
+}
+
+// OpenWithTransport opens a bucket whose requests reach only a mock.
+func OpenWithTransport(url string, access Access, mock http.RoundTripper) (Store, error) {
+	place, err := parse(url)
+	if err != nil {
+		return nil, err
+	}
+	return openBucket(place, access, mock, "")
 }

@@ -24,13 +24,46 @@ func TestRetryingOutlastsFailureAndHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := objectstest.NewMemory()
 		must(t, memory.Put(t.Context(), "a/key", nil))
-		memory.SetFault(func(string, string) error { return []error{errDown, objectstest.ErrHang, nil}[(memory.Requests()-2)%3] })
+		before := map[string]int{objectstest.Put: 1}
+		memory.SetFault(func(op, _ string) error {
+			return map[int]error{1: errDown, 2: objectstest.ErrHang}[memory.Requests(op)-before[op]]
+		})
 		for op, err := range callAll(t, objects.Retrying(memory)) {
 			if err != nil {
 				t.Errorf("%s: %v, want success at the third attempt", op, err)
 			}
 		}
 	})
+}
+
+func TestPutWhoseAnswerIsLostIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		memory := objectstest.NewMemory()
+		memory.SetFaultAfter(func(op, _ string) error { return map[string]error{objectstest.Put: errDown}[op] })
+		if err := objects.Retrying(memory).Put(t.Context(), "key", make([]byte, 1<<20)); err != nil || memory.Requests(objectstest.Put) != 1 {
+			t.Errorf("Put: %v after %d puts, want success after one", err, memory.Requests(objectstest.Put))
+		}
+	})
+}
+
+func TestRefusedRepetitionSucceedsOnlyIfFirstPutHasArrivedLate(t *testing.T) {
+	for late, want := range map[string]error{"abc": nil, "ab": objects.ErrRefused, "abcd": objects.ErrRefused, "abd": objects.ErrRefused} {
+		synctest.Test(t, func(t *testing.T) {
+			memory := objectstest.NewMemory()
+			memory.SetFault(func(op, key string) error {
+				switch puts := memory.Requests(objectstest.Put); {
+				case op != objectstest.Put || puts > 2:
+					return nil
+				case puts == 1:
+					return errDown
+				}
+				return errors.Join(memory.Put(t.Context(), key, []byte(late)), objects.ErrRefused)
+			})
+			if err := objects.Retrying(memory).Put(t.Context(), "key", []byte("abc")); !errors.Is(err, want) {
+				t.Errorf("Put of abc while %s arrives: %v, want %v", late, err, want)
+			}
+		})
+	}
 }
 
 func TestRetryingGivesUpWithCause(t *testing.T) {

@@ -43,6 +43,9 @@ var (
 	ErrFull     = errors.New("the store is full")
 )
 
+// ErrBusy is wrapped by the error of a store that asks its clients to come back later, as with status 503.
+var ErrBusy = errors.New("the store is busy")
+
 // Access says how to reach the stores with the scheme s3.
 type Access struct {
 	Endpoint string // URL such as https://minio.example:9000; "" for AWS
@@ -53,4 +56,7 @@ type Access struct {
 	AccessKeyID     string
 	SecretAccessKey wire.Secret
 	SessionToken    wire.Secret // only for temporary keys
+
+	Addressing string // place of the bucket in a URL: "path", "virtual" for the host, or "auto" or "" to go by the endpoint
+	KMSKeyID   string // key for SSE-KMS; "" for the default encryption of the bucket
 }

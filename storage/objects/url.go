@@ -36,7 +36,11 @@ func Open(url string, access Access) (Store, error) {
 		return nil, err
 	}
 	if place.Scheme == "s3" {
-		return openBucket(place, access, "")
+		transport, err := sharedTransport()
+		if err != nil {
+			return nil, err
+		}
+		return openBucket(place, access, transport, "")
 	}
 	return openDirectory(place), nil
 }
