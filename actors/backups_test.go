@@ -225,18 +225,16 @@ func TestRestoredCompactedTopicHasValuesOfItsMoment(t *testing.T) {
 		cl.put(topic, "changed", someValue)
 		cl.compactForMinutes(topic) // no backup has the tombstone
 
-		var waits atomic.Bool
-		waits.Store(true)
+		var looks atomic.Int32                      // the first one is the maker's, before the cut
 		store.SetFault(func(op, key string) error { // the broker begins to copy only after the value has changed
-			for i := 0; op == objectstest.Get && strings.HasSuffix(key, ".running") && waits.Load() && i < 5; i++ {
-				time.Sleep(time.Second)
+			if op == objectstest.Get && strings.HasSuffix(key, ".running") && looks.Add(1) == 2 {
+				time.Sleep(2 * time.Second)
 			}
 			return nil
 		})
 		cl.beginBackup(wire.CreateBackup{})
 		time.Sleep(time.Second)
 		cl.put(topic, "changed", someValue)
-		waits.Store(false)
 		cl.awaitBackup()
 		cl.restore(wire.RestoreBackup{Topic: "orders", As: "copy"})
 		cl.expectVisible("copy", "0[ 0:first 3:changed ]8")

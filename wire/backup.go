@@ -20,6 +20,10 @@ type Backup struct {
 
 	// Problem says why the backup cannot be read, or is "". With a Problem, only ID, ClusterID and Time are set.
 	Problem string
+
+	// A mirror copies each partition at its own pace. So the backup can have only a part of a transaction in mirrored topics.
+	MirroredTopics int
+	MirroredNames  string // names of these topics, sorted and separated by commas; only the first few hundred
 }
 
 // BackupStatus describes the backups of a cluster, and its last restore.
@@ -122,7 +126,7 @@ type VerifyBackup struct {
 type VerifiedBackup struct {
 	Backup   Backup
 	Checked  int64    // bytes of Backup.Bytes that this request and the previous ones have covered
-	Problems []string // one for each missing or damaged object in this part, with its name
+	Problems []string // one for each missing or damaged object in this part, with its name, and one for a wrong backup.key
 	Next     string   // "" if this part is the last one
 }
 

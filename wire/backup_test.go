@@ -6,7 +6,7 @@ func backupSamples() map[string]Message {
 	at := time.UnixMilli(1798367400000)
 	backup := Backup{
 		ID: "20261227T103000.000Z-9f3a01c2", ClusterID: "c", Time: at, Topics: 2, Partitions: 3, ExcludedTopics: 1,
-		Bytes: 1 << 33, CopiedBytes: 4, Users: 5, UsersLeftOut: 6, Problem: "damaged",
+		Bytes: 1 << 33, CopiedBytes: 4, Users: 5, UsersLeftOut: 6, Problem: "damaged", MirroredTopics: 2, MirroredNames: "a,b",
 	}
 	ref := BackupRef{URL: "file:///backups", ID: backup.ID}
 	running := RunningBackup{Number: 3, Began: at, Copied: 4, Total: 5, Problem: "no leader"}

@@ -7,6 +7,10 @@ func (m *Backup) fields(c *codec) {
 	number(c, &m.Bytes, &m.CopiedBytes)
 	length(c, &m.Users, &m.UsersLeftOut)
 	text(c, &m.Problem)
+	if c.more() {
+		length(c, &m.MirroredTopics)
+		text(c, &m.MirroredNames)
+	}
 }
 
 func (m *BackupStatus) fields(c *codec) {

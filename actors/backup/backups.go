@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -62,6 +63,8 @@ func Place(static map[string]string) (url string, access objects.Access) {
 	return static[metadata.KeyBackupURL], objects.Access{
 		Endpoint: static[metadata.KeyBackupEndpoint], Region: static[metadata.KeyBackupRegion], Credentials: static[metadata.KeyBackupCredentials],
 		AccessKeyID: static[metadata.KeyBackupAccessKeyID], SecretAccessKey: wire.NewSecret(static[metadata.KeyBackupSecretKey]),
+		SessionToken: wire.NewSecret(static[metadata.KeyBackupToken]),
+		Addressing:   static[metadata.KeyBackupAddressing], KMSKeyID: static[metadata.KeyBackupKMSKeyID],
 	}
 }
 
@@ -115,7 +118,10 @@ func (b *Backups) ImageChanged(before, image *metadata.Local, delta *metadata.De
 }
 
 // open returns the archive at a URL, or at backup.url for "".
-func (b *Backups) open(url string) (*archive.Archive, error) {
+func (b *Backups) open(url string) (*archive.Archive, error) { return b.openPatiently(url, 0) }
+
+// openPatiently is like open, but the archive waits for a store that fails; see objects.Patient.
+func (b *Backups) openPatiently(url string, patience time.Duration) (*archive.Archive, error) {
 	if url == "" {
 		url = b.url
 	}
@@ -128,7 +134,7 @@ func (b *Backups) open(url string) (*archive.Archive, error) {
 	if err != nil {
 		return nil, wire.Errorf(wire.InvalidConfig, "broker %d cannot use %s: %v", b.Sys.Self, url, err)
 	}
-	return archive.New(objects.Retrying(store), b.Sys.Now), nil
+	return archive.New(objects.Patient(store, patience), b.Sys.Now), nil
 }
 
 // message is the pointer to a message of type T.

@@ -141,10 +141,7 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 
 func (c *copier) upload(ctx context.Context, local *localCut, ref archive.Ref, sources []archive.Source) {
 	defer close(local.done)
-	if len(sources) == 0 {
-		return
-	}
-	a, err := c.backups.open("")
+	a, err := c.backups.openPatiently("", patience) // also without sources, since Upload checks that the brokers share the store
 	if err == nil {
 		err = a.Upload(ctx, ref, sources, func(pieces []wire.CopiedPiece) {
 			c.mu.Lock()

@@ -169,7 +169,7 @@ func (d *director) runBackup(ctx context.Context, order metadata.BackupOrder) {
 	if err != nil && (ctx.Err() != nil || d.Sys.IsEnding()) {
 		return
 	}
-	end := metadata.EndBackup{Number: order.Number, Made: made}
+	end := metadata.EndBackup{Number: order.Number, Made: made, Place: m.url}
 	if err != nil {
 		end.Failure = textOf(err)
 		d.Sys.Logger.Error("backup failed", "err", err)

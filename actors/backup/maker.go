@@ -20,8 +20,9 @@ import (
 type maker struct {
 	*Backups
 
-	order metadata.BackupOrder
-	draft *archive.Draft
+	order     metadata.BackupOrder
+	draft     *archive.Draft
+	retention time.Duration // backup.retention.ms
 
 	mu       sync.Mutex // guards the remaining fields while brokers are being asked
 	logs     archive.Logs
@@ -29,15 +30,16 @@ type maker struct {
 	farthest int64 // most bytes of this backup that logs has had
 }
 
-// patience is how long a maker tries again without any progress.
-const patience = time.Minute
+// patience is how long a backup tries again without any progress. It outlasts a minute in which S3 scales up.
+const patience = 80 * time.Second
 
 func (m *maker) run(ctx context.Context) (wire.Backup, error) {
-	a, err := m.open("")
+	a, err := m.openPatiently("", patience)
 	if err != nil {
 		return wire.Backup{}, err
 	}
 	image, base := m.Sys.Image.Load(), ""
+	_, m.retention = image.BackupSchedule()
 	if !m.order.Full {
 		base = image.Backups().Base
 	}
@@ -45,6 +47,10 @@ func (m *maker) run(ctx context.Context) (wire.Backup, error) {
 		return wire.Backup{}, err
 	}
 	defer m.end(ctx)
+	if state := image.Backups(); m.draft.First && state.ExpectedAt(m.url) {
+		return wire.Backup{}, fmt.Errorf("broker %d finds none of this cluster's earlier backups at %s: check that the store is mounted, "+
+			"and is the same for all brokers; if they are gone for good, run \"troupe backup create --full\" now", m.Sys.Self, m.url)
+	}
 	for progressed := m.Sys.Now(); ; {
 		manifest, err := m.attempt(ctx)
 		if err == nil {
@@ -106,7 +112,18 @@ func (m *maker) attempt(ctx context.Context) (*archive.Manifest, error) {
 		return nil, err
 	}
 	c.ends = nil // the brokers have released all partitions
+	if err := m.draft.Repack(ctx, m.logs, m.aged); errors.Is(err, archive.ErrSource) {
+		m.Sys.Logger.Warn("an object of earlier backups is lost; this backup copies its records again", "err", err)
+		return nil, err
+	} else if err != nil {
+		return nil, fatalError{err}
+	}
 	return m.describe(c)
+}
+
+// aged reports whether the object of a piece is too old to keep deleted records any longer.
+func (m *maker) aged(p wire.BackupPiece) bool {
+	return backup.Aged(archive.CopiedAt(p), m.draft.Began(), m.retention)
 }
 
 // plan replaces m.logs with the logs of a cut, which have only the reused pieces so far. It returns what each broker has to copy.
@@ -119,7 +136,9 @@ func (m *maker) plan(c *cut) map[wire.BrokerID][]wire.CopyRange {
 				logs[end.TopicPartition] = archive.Log{Start: end.End, End: end.End} // so that no group is ahead of the restored partition
 				continue
 			}
-			kept, start, from := backup.Refer(c.tieredPieces(end.TopicPartition), m.logs[end.TopicPartition].Pieces, end.CutEnd)
+			config, _ := c.image.TopicConfig(end.Topic)
+			earlier := backup.WithoutErased(m.logs[end.TopicPartition].Pieces, end.CutEnd, config.Compact, m.aged)
+			kept, start, from := backup.Refer(c.tieredPieces(end.TopicPartition), earlier, end.CutEnd)
 			logs[end.TopicPartition] = archive.Log{Start: start, End: end.End, Pieces: kept}
 			if from < end.End {
 				ranges[broker] = append(ranges[broker], wire.CopyRange{TopicPartition: end.TopicPartition, From: from, To: end.End})
@@ -211,6 +230,8 @@ func (m *maker) describe(c *cut) (manifest *archive.Manifest, err error) {
 			manifest.ExcludedTopics++
 		}
 	}
+	excluded := func(topic string) bool { return backup.Excluded(c.patterns, topic) }
+	backup.SetMirrored(&manifest.Backup, slices.DeleteFunc(c.image.MirroredNames(), excluded))
 	if m.key.Reveal() == "" || len(users) == 0 {
 		manifest.UsersLeftOut = len(users)
 		return manifest, nil

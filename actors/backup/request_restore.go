@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -132,6 +133,8 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 	whole, age := order.Topic == "", b.Sys.Now().Sub(m.Time)
 	note(whole && m.UsersLeftOut > 0, "users are left out (%d), because the backup was made without backup.key", m.UsersLeftOut)
 	note(whole && m.Users > 0 && !order.Users, "users are left out (%d), because this cluster has no backup.key", m.Users)
+	torn := backup.Torn(&m.Backup, order.Topic)
+	note(torn != "", "%s", torn)
 	note(whole && m.ExcludedTopics > 0, "topics whose records the backup leaves out begin empty (%d)", m.ExcludedTopics)
 	note(!whole && !slices.ContainsFunc(slices.Collect(maps.Values(m.Logs)), func(l archive.Log) bool { return l.Start < l.End }),
 		"the backup has no records of topic %s", order.Topic)

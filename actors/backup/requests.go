@@ -20,7 +20,7 @@ func (b *Backups) Known() wire.BackupStatus { return b.statusIn(b.Sys.Image.Load
 func (b *Backups) statusIn(image *metadata.Local) wire.BackupStatus {
 	state, r := image.Backups(), image.Restore()
 	s := wire.BackupStatus{
-		URL: b.url, Last: state.Last, LastNumber: state.LastNumber, Failed: state.Failed,
+		URL: b.url, Last: image.LastBackup(), LastNumber: state.LastNumber, Failed: state.Failed,
 		Restore: wire.Restore{
 			Number: r.Number, URL: r.URL, Backup: r.Backup, Topic: r.Topic, As: r.As, Began: r.Began, Ended: r.Ended, Failure: r.Failure,
 		},
@@ -149,7 +149,7 @@ func (b *Backups) Verify(ctx context.Context, q wire.VerifyBackup) (wire.Verifie
 		}
 		q.ID = ref.ID
 	}
-	verified, err := a.Verify(ctx, q.ID, q.After)
+	verified, err := a.Verify(ctx, q.ID, q.After, b.key)
 	return verified, refusal(err)
 }
 
@@ -167,8 +167,12 @@ func (b *Backups) Delete(ctx context.Context, q wire.BackupRef) (wire.DeletedBac
 		return wire.DeletedBackup{}, wire.Errorf(wire.InvalidRequest, "backup %s is being restored: delete it when the restore has ended", q.ID)
 	}
 	deleted, err := a.Delete(ctx, q.ID)
-	if err == nil && q.ID == image.Backups().Last.ID {
-		if refs, err := a.Backups(ctx, image.ClusterID()); err == nil {
+	if err == nil {
+		switch refs, err := a.Backups(ctx, image.ClusterID()); {
+		case err != nil:
+		case len(refs) == 0 && image.Backups().Place != "": // after a failure, the next backup asks the operator
+			_ = b.Controller.AskForError(ctx, metadata.CorrectLastBackup{Was: image.Backups().Last.ID, Emptied: true})
+		default:
 			_ = b.correctLast(ctx, a, image, refs) // after a failure, the director corrects the image later
 		}
 	}

@@ -82,6 +82,8 @@ func Place(static map[string]string) (url string, access objects.Access) {
 		Endpoint: static[metadata.KeyTierEndpoint], Region: static[metadata.KeyTierRegion],
 		Credentials: static[metadata.KeyTierCredentials], AccessKeyID: static[metadata.KeyTierAccessKeyID],
 		SecretAccessKey: wire.NewSecret(static[metadata.KeyTierSecretKey]),
+		SessionToken:    wire.NewSecret(static[metadata.KeyTierToken]),
+		Addressing:      static[metadata.KeyTierAddressing], KMSKeyID: static[metadata.KeyTierKMSKeyID],
 	}
 }
 

@@ -11,6 +11,9 @@ const (
 	KeyBackupCredentials = "backup.s3.credentials"
 	KeyBackupAccessKeyID = "backup.s3.access.key.id"
 	KeyBackupSecretKey   = "backup.s3.secret.access.key"
+	KeyBackupToken       = "backup.s3.session.token"
+	KeyBackupAddressing  = "backup.s3.addressing"
+	KeyBackupKMSKeyID    = "backup.s3.sse.kms.key.id"
 )
 
 const (

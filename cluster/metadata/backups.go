@@ -14,6 +14,9 @@ import (
 // versionBackups is the first metadata version with backups and restores.
 const versionBackups = 7
 
+// versionBackupPlace is the first metadata version with Backups.Place, and with the mirrored topics of the last backup.
+const versionBackupPlace = 8
+
 // Backups is the state of the backups of a cluster.
 type Backups struct {
 	Order   BackupOrder // of the newest backup that was begun
@@ -25,6 +28,15 @@ type Backups struct {
 	// Base is the id of the last backup that this metadata log has seen end. Only its records are reused. Another backup in the store
 	// may come from before a disk was rolled back, and have other records with the same offsets and epochs.
 	Base string
+	// Place is the backup.url of that backup. It is "" once an operator has deleted all backups with the help of the cluster.
+	Place string
+}
+
+// ExpectedAt reports whether the running backup must find earlier ones at a URL. A store without them is probably the wrong one,
+// such as a share that is not mounted. After that failure, the operator can begin anew with a full backup.
+func (b *Backups) ExpectedAt(url string) bool {
+	anew := b.Order.Full && b.Failed.Number != 0
+	return b.Place == url && !anew
 }
 
 // BackupOrder says how a backup is to be made.
@@ -112,6 +124,7 @@ type EndBackup struct {
 	Number  int64
 	Made    wire.Backup
 	Failure string // "" if the backup is complete
+	Place   string // backup.url of the sender
 }
 
 // maxFailureBytes limits the text of a failure in the image.
@@ -126,16 +139,19 @@ func (c EndBackup) Decide(img *Image, env Env) Decision {
 	if b.Running = false; c.Failure != "" {
 		b.Failed = wire.FailedBackup{Number: c.Number, Time: inMillis(env.Now), Why: shortFailure(c.Failure)}
 	} else {
-		b.Last, b.Base, b.LastNumber, b.Failed = c.Made, c.Made.ID, c.Number, wire.FailedBackup{}
-		b.Last.Time = inMillis(b.Last.Time)
+		b.Last, b.Base, b.LastNumber, b.Failed = img.storableBackup(c.Made), c.Made.ID, c.Number, wire.FailedBackup{}
+		if img.metadataVersion() >= versionBackupPlace {
+			b.Place = c.Place
+		}
 	}
 	return Decision{Records: []Record{&BackupsChanged{b}}}
 }
 
 // CorrectLastBackup replaces the newest backup in the image after it was deleted, unless another backup has ended meanwhile. The reply is nil.
 type CorrectLastBackup struct {
-	Was  string      // id in the image
-	Last wire.Backup // newest backup in the store; zero if there is none
+	Was     string      // id in the image
+	Last    wire.Backup // newest backup in the store; zero if there is none
+	Emptied bool        // an operator has just deleted the only backup
 }
 
 // Decide implements Command.
@@ -144,9 +160,38 @@ func (c CorrectLastBackup) Decide(img *Image, _ Env) Decision {
 	if b.Order.Number == 0 || b.Last.ID != c.Was {
 		return Decision{}
 	}
-	b.Last = c.Last
-	b.Last.Time = inMillis(b.Last.Time)
+	if b.Last = img.storableBackup(c.Last); c.Emptied {
+		b.Place = ""
+	}
 	return Decision{Records: []Record{&BackupsChanged{b}}}
+}
+
+// storableBackup returns a backup as the metadata log stores it.
+func (img *Image) storableBackup(b wire.Backup) wire.Backup {
+	if b.Time = inMillis(b.Time); img.metadataVersion() < versionBackupPlace {
+		b.MirroredTopics, b.MirroredNames = 0, ""
+	}
+	return b
+}
+
+// LastBackup returns the newest complete backup. If the metadata version cannot store its mirrored topics, the result has the
+// present ones.
+func (img *Image) LastBackup() wire.Backup {
+	last := img.backups.Last
+	if last.ID != "" && len(img.mirrors) > 0 && img.metadataVersion() < versionBackupPlace {
+		backup.SetMirrored(&last, img.MirroredNames())
+	}
+	return last
+}
+
+// MirroredNames returns the topics that only a mirror writes, in any order.
+func (img *Image) MirroredNames() (names []string) {
+	for t := range img.topics.all() {
+		if t.mirror.ReadOnly() {
+			names = append(names, t.name)
+		}
+	}
+	return names
 }
 
 // BackupsChanged replaces the state of the backups.

@@ -39,11 +39,17 @@ func (c *EndBackup) fields(f *codec) {
 	number(f, &c.Number)
 	f.backup(&c.Made)
 	text(f, &c.Failure)
+	if f.includes(c.Place != "") {
+		text(f, &c.Place)
+	}
 }
 
 func (c *CorrectLastBackup) fields(f *codec) {
 	text(f, &c.Was)
 	f.backup(&c.Last)
+	if f.includes(c.Emptied) {
+		f.bool(&c.Emptied)
+	}
 }
 
 func (f *codec) backup(b *wire.Backup) {
@@ -53,6 +59,10 @@ func (f *codec) backup(b *wire.Backup) {
 		f.count(&b.Topics, &b.Partitions, &b.ExcludedTopics, &b.Users, &b.UsersLeftOut)
 		number(f, &b.Bytes, &b.CopiedBytes)
 		text(f, &b.Problem)
+		if f.includes(b.MirroredTopics > 0) {
+			f.count(&b.MirroredTopics)
+			text(f, &b.MirroredNames)
+		}
 	})
 }
 
@@ -65,6 +75,9 @@ func (b *Backups) fields(f *codec) {
 	f.bool(&b.Running)
 	f.backup(&b.Last)
 	text(f, &b.Failed.Why, &b.Base)
+	if f.includes(b.Place != "") {
+		text(f, &b.Place)
+	}
 }
 
 func (c *BeginRestore) fields(f *codec) {

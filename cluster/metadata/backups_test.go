@@ -19,6 +19,12 @@ func someBackup() wire.Backup {
 	}
 }
 
+func backupOfStandby() wire.Backup {
+	b := someBackup()
+	b.MirroredTopics, b.MirroredNames = 1, "orders"
+	return b
+}
+
 func someRestore() BeginRestore {
 	return BeginRestore{
 		Token: 1, URL: "file:///b", Cluster: "c", Backup: "b", Topic: "orders", As: "copy", Source: wire.TopicID{7},
@@ -235,5 +241,21 @@ func TestUsersWithBothMechanismsAreSavedAndRestored(t *testing.T) {
 	}
 	if _, got := restored.img.Local(1, nil).Save(nil); !reflect.DeepEqual(got, want) {
 		t.Errorf("%d users are saved and %d restored, want alice and bob with both credentials", len(users), len(got))
+	}
+}
+
+func TestImageHasPlaceAndMirroredTopicsOfBackupOnlyAfterUpgrade(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		c, made := newCluster(t, 1), backupOfStandby()
+		if !upgraded {
+			c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionBackupPlace - 1}})
+		}
+		c.do(BeginBackup{Token: 1})
+		c.do(EndBackup{Number: 1, Made: made, Place: "file:///b"})
+		c.restoreSnapshot()
+		b := c.img.Backups()
+		if b.ExpectedAt("file:///b") != upgraded || b.ExpectedAt("file:///new") || (b.Last == made) != upgraded || (b.Last == someBackup()) == upgraded {
+			t.Errorf("state = %+v, want the place and the mirrored topics: %v", b, upgraded)
+		}
 	}
 }

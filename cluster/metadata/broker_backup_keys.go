@@ -37,6 +37,12 @@ var brokerBackupKeys = []ConfigKey{
 		Doc: "The secret of the access key for the bucket with the backups.",
 	},
 	{
+		Name: KeyBackupToken, Type: wire.TypePassword, Unset: true, Sensitive: true,
+		Doc: "The session token of a temporary access key for the bucket with the backups.",
+	},
+	addressingKey(KeyBackupAddressing),
+	encryptionKey(KeyBackupKMSKeyID),
+	{
 		Name: keyBackupInterval, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
 		Doc: "The time between two scheduled backups, in milliseconds. With -1, only \"troupe backup create\" makes backups.",
 	},
@@ -53,6 +59,21 @@ var brokerBackupKeys = []ConfigKey{
 		Name: keyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
 		Doc: "The topics whose records backups leave out, separated by commas. In a name, * stands for any characters.",
 	},
+}
+
+func addressingKey(name string) ConfigKey {
+	return ConfigKey{
+		Name: name, Type: wire.TypeString, Default: "auto", validate: oneOf("auto", "path", "virtual"),
+		Doc: "Where a request names the bucket. With path, after the host. With virtual, as the first part of the host. " +
+			"With auto, virtual for AWS, Google and Alibaba, and path for other stores.",
+	}
+}
+
+func encryptionKey(name string) ConfigKey {
+	return ConfigKey{
+		Name: name, Type: wire.TypeString, Unset: true,
+		Doc: "The id, alias or ARN of the key with which the store encrypts new objects (SSE-KMS). Without it, the default of the bucket applies.",
+	}
 }
 
 func validateBackupKey(value string) error {

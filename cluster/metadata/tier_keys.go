@@ -85,6 +85,12 @@ var brokerTierKeys = []ConfigKey{
 		Doc: "The secret of the access key for the bucket for tiered topics.",
 	},
 	{
+		Name: KeyTierToken, Type: wire.TypePassword, Unset: true, Sensitive: true,
+		Doc: "The session token of a temporary access key for the bucket for tiered topics.",
+	},
+	addressingKey(KeyTierAddressing),
+	encryptionKey(KeyTierKMSKeyID),
+	{
 		Name: keyTierCache, Type: wire.TypeLong, Default: "268435456", validate: atLeast(16 << 20), Update: PerBroker,
 		Doc: "How much memory a broker uses for downloaded records of tiered topics, in bytes.",
 	},

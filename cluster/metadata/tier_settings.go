@@ -17,6 +17,9 @@ const (
 	KeyTierCredentials = "remote.storage.s3.credentials"
 	KeyTierAccessKeyID = "remote.storage.s3.access.key.id"
 	KeyTierSecretKey   = "remote.storage.s3.secret.access.key"
+	KeyTierToken       = "remote.storage.s3.session.token"
+	KeyTierAddressing  = "remote.storage.s3.addressing"
+	KeyTierKMSKeyID    = "remote.storage.s3.sse.kms.key.id"
 	KeyTierSystem      = "remote.log.storage.system.enable"
 )
 

@@ -16,7 +16,9 @@ import (
 // cannot name a store, but does not contact any store: a broker must start while its stores are out of reach.
 func (c *Config) readStores(settings map[string]Setting) error {
 	c.storeSecrets = make(map[string]wire.Secret)
-	for _, key := range []string{metadata.KeyBackupKey, metadata.KeyBackupSecretKey, metadata.KeyTierSecretKey} {
+	for _, key := range []string{
+		metadata.KeyBackupKey, metadata.KeyBackupSecretKey, metadata.KeyBackupToken, metadata.KeyTierSecretKey, metadata.KeyTierToken,
+	} {
 		if value := settings[key].Value; value != "" {
 			c.storeSecrets[key] = wire.NewSecret(value)
 		}
@@ -83,6 +85,9 @@ func settingError(settings map[string]Setting, key string, err error) error {
 func (c Config) BackupPlace() (url string, access objects.Access) {
 	return backup.Place(c.staticWithSecrets())
 }
+
+// BackupKey returns backup.key.
+func (c Config) BackupKey() wire.Secret { return c.storeSecrets[metadata.KeyBackupKey] }
 
 // staticWithSecrets returns a copy of Static with the real values of the secrets for stores. It is for the actors, which
 // show the value of no sensitive key.

@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/actors/backup"
+	"github.com/troupe-mq/troupe/actors/tier"
+	"github.com/troupe-mq/troupe/storage/objects"
 )
 
 func TestSecretsOfBackupsComeFromEverySourceAndStayHidden(t *testing.T) {
@@ -43,6 +47,19 @@ func TestPlaceOfTiersTurnsTieringOnAndHidesItsSecret(t *testing.T) {
 	}
 	if shown := fmt.Sprintf("%+v", config); strings.Contains(shown, "hunter2") || len(config.Objections) > 0 {
 		t.Errorf("configuration = %s, want no secret and no objection in it", shown)
+	}
+}
+
+func TestEachStoreHasItsOwnTokenAddressingAndKeyOfKMS(t *testing.T) {
+	for prefix, place := range map[string]func(map[string]string) (string, objects.Access){"backup": backup.Place, "remote.storage": tier.Place} {
+		text := fmt.Sprintf("%[1]s.s3.session.token=hunter2\n%[1]s.s3.addressing=virtual\n%[1]s.s3.sse.kms.key.id=alias/a", prefix)
+		config := load(t, Sources{File: writeConfig(t, "server.properties", text)})
+		if _, a := place(config.staticWithSecrets()); a.SessionToken.Reveal() != "hunter2" || a.Addressing != "virtual" || a.KMSKeyID != "alias/a" {
+			t.Errorf("access for %s = %+v, want the settings", prefix, a)
+		}
+		if shown := fmt.Sprintf("%+v", config); strings.Contains(shown, "hunter2") {
+			t.Errorf("configuration = %s, want no token in it", shown)
+		}
 	}
 }
 

@@ -131,7 +131,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/archive", "storage/objects", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

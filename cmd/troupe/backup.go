@@ -20,7 +20,8 @@ func newBackup(std streams) *cobra.Command {
 		Use:   "backup",
 		Short: "Make, verify and restore backups",
 		Long: `A backup has the whole cluster at one moment: records with their offsets, topics, settings, the offsets of groups and
-share groups, ACLs, quotas and users. Each transaction is whole or absent, and no group is ahead of its records.
+share groups, ACLs, quotas and users. Each transaction is whole or absent, except in mirrored topics. No group is ahead
+of its records.
 
 The broker setting backup.url names the place: file:///DIRECTORY, which all brokers must see, or s3://BUCKET/PREFIX.
 The settings backup.interval.ms and backup.retention.ms make and expire backups on a schedule.`,
@@ -68,6 +69,7 @@ backup.key, the backup has no users. An excluded topic keeps its settings and of
 				note(cmd.Context(), "the backup lacks %s, because the brokers have no backup.key to encrypt their credentials",
 					plural(int64(b.UsersLeftOut), "user"))
 			}
+			noteTorn(cmd.Context(), b)
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), newBackupJSON(&b))
 			}

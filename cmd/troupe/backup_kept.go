@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -33,6 +35,7 @@ what a restore reads. NEW is the part of it that no earlier backup had.
 			if err != nil {
 				return place.explain(err)
 			}
+			noteTorn(cmd.Context(), list.Backups...)
 			if asJSON {
 				shown := make([]backupJSON, len(list.Backups))
 				for i := range list.Backups {
@@ -85,6 +88,9 @@ func newBackupVerify(std streams, bootstrap *string) *cobra.Command {
 or damaged object, and then exits with 1. Backups share objects, so later backups have the same damage until you run
 "troupe backup create --full".
 
+Verify also fails if backup.key does not decrypt the users. It tries the key of the cluster, or without a cluster the
+one in --broker-config or TROUPE_BACKUP_KEY.
+
 ` + placeHelp,
 		Example: `  troupe backup verify
   troupe backup verify 20261227T103000.000Z-9f3a01c2 --url s3://backups/production --s3-region eu-west-1
@@ -100,6 +106,10 @@ or damaged object, and then exits with 1. Backups share objects, so later backup
 		}
 		return place.with(cmd, func(kept keptBackups) error {
 			b, problems, unfinished := verifyBackup(cmd.Context(), std, kept, firstOf(args))
+			noteTorn(cmd.Context(), b)
+			if b.Users > 0 && place.withoutCluster() && place.key.Reveal() == "" {
+				note(cmd.Context(), "the users are encrypted, and no backup.key was tried: give it in --broker-config or TROUPE_BACKUP_KEY")
+			}
 			out := cmd.OutOrStdout()
 			var err error
 			switch {
@@ -113,15 +123,23 @@ or damaged object, and then exits with 1. Backups share objects, so later backup
 					_, err = fmt.Fprintln(out, printable(problem))
 				}
 			}
-			if len(problems) > 0 {
-				err = errors.Join(err, fmt.Errorf("backup %s has %s, and cannot be restored completely; "+
-					"\"troupe backup create --full\" makes a backup that needs none of its objects, except those of tiered topics",
-					b.ID, plural(int64(len(problems)), "problem")))
-			}
-			return errors.Join(place.explain(unfinished), err)
+			return errors.Join(place.explain(unfinished), err, verdict(b.ID, problems))
 		})
 	}
 	return cmd
+}
+
+// verdict says what to do about the problems of a backup. It returns nil if there are none.
+func verdict(id string, problems []string) error {
+	switch {
+	case len(problems) == 0:
+		return nil
+	case slices.Equal(problems, []string{archive.ErrWrongKey.Error()}):
+		return fmt.Errorf("a cluster with this backup.key cannot restore backup %s: find the right key, or restore without a key and without the users", id)
+	}
+	return fmt.Errorf("backup %s has %s, and cannot be restored completely; "+
+		"\"troupe backup create --full\" makes a backup that needs none of its objects, except those of tiered topics",
+		id, plural(int64(len(problems)), "problem"))
 }
 
 // verifyBackup verifies all parts of a backup. After an error it returns the problems that it has found until then.

@@ -2,10 +2,12 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -23,6 +25,9 @@ type backupJSON struct {
 	Users          int       `json:"users"`
 	UsersLeftOut   int       `json:"users_left_out"`
 	Problem        string    `json:"problem,omitempty"` // why the backup cannot be read
+
+	MirroredTopics int    `json:"mirrored_topics,omitempty"` // topics in which transactions can be torn
+	MirroredNames  string `json:"mirrored_names,omitempty"`
 }
 
 func newBackupJSON(b *client.Backup) backupJSON {
@@ -166,6 +171,20 @@ func backupContents(b *client.Backup) string {
 		topics += fmt.Sprintf(" (%d excluded)", b.ExcludedTopics)
 	}
 	return fmt.Sprintf("%s, %s, %s (%s new)", topics, plural(int64(b.Partitions), "partition"), amount.Size(b.Bytes), amount.Size(b.CopiedBytes))
+}
+
+// noteTorn warns of the topics in which transactions can be torn. Successive backups with the same topics share a warning.
+func noteTorn(ctx context.Context, backups ...client.Backup) {
+	for len(backups) > 0 {
+		warning, which, n := backup.Torn(&backups[0], ""), "backup "+backups[0].ID, 1
+		for ; n < len(backups) && backup.Torn(&backups[n], "") == warning; n++ {
+			which = "backups " + backups[0].ID + " to " + backups[n].ID
+		}
+		if warning != "" {
+			note(ctx, "%s: %s", which, warning)
+		}
+		backups = backups[n:]
+	}
 }
 
 // restoreSubject says what a restore brings back, and from which backup.

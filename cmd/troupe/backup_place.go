@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,7 @@ type keptBackups interface {
 type storeBackups struct {
 	url     string
 	archive *archive.Archive
+	key     wire.Secret
 }
 
 func (s storeBackups) ListBackups(ctx context.Context) (*client.BackupList, error) {
@@ -38,7 +40,7 @@ func (s storeBackups) ListBackups(ctx context.Context) (*client.BackupList, erro
 }
 
 func (s storeBackups) VerifyBackup(ctx context.Context, id, after string) (client.VerifiedBackup, error) {
-	return s.archive.Verify(ctx, id, after)
+	return s.archive.Verify(ctx, id, after, s.key)
 }
 
 func (s storeBackups) DeleteBackup(ctx context.Context, id string) (client.DeletedBackup, error) {
@@ -50,15 +52,19 @@ type backupPlace struct {
 	bootstrap                   *string
 	now                         func() time.Time
 	url, file, endpoint, region string
+	addressing                  string
 	instance                    bool
+
+	key wire.Secret // backup.key, after resolve
 }
 
 func placeFlags(cmd *cobra.Command, std streams, bootstrap *string) *backupPlace {
 	p, set := &backupPlace{bootstrap: bootstrap, now: std.now}, cmd.Flags()
 	set.StringVar(&p.url, "url", "", "`URL` of the backups: file:///DIRECTORY or s3://BUCKET/PREFIX")
-	set.StringVar(&p.file, "broker-config", "", "take backup.url and backup.s3.* from this configuration `file` of a broker")
+	set.StringVar(&p.file, "broker-config", "", "take backup.url, backup.key and backup.s3.* from this configuration `file` of a broker")
 	set.StringVar(&p.endpoint, "s3-endpoint", "", "`URL` of a server for S3 other than AWS")
 	set.StringVar(&p.region, "s3-region", "", "`region` of the bucket")
+	set.StringVar(&p.addressing, "s3-addressing", "", "`style` of the requests: auto, path, or virtual with the bucket in the host name")
 	set.BoolVar(&p.instance, "s3-instance-credentials", false, "use the role of this machine, container or pod")
 	return p
 }
@@ -71,7 +77,7 @@ func (p *backupPlace) with(cmd *cobra.Command, use func(keptBackups) error) erro
 		return err
 	}
 	if !p.withoutCluster() {
-		if p.endpoint != "" || p.region != "" || p.instance {
+		if p.endpoint != "" || p.region != "" || p.addressing != "" || p.instance {
 			return usagef("the flags for S3 need --url or --broker-config; a cluster uses the settings of its brokers")
 		}
 		return withConnection(cmd.Context(), *p.bootstrap, func(c *client.Client) error { return use(c) })
@@ -84,13 +90,14 @@ func (p *backupPlace) with(cmd *cobra.Command, use func(keptBackups) error) erro
 	if err != nil {
 		return usagef("%w; see %s --help", err, cmd.CommandPath())
 	}
-	return use(storeBackups{url, archive.New(objects.Retrying(store), p.now)})
+	return use(storeBackups{url, archive.New(objects.Retrying(store), p.now), p.key})
 }
 
 // resolve returns the URL of the store, and how to reach it. With a broker's file, it ignores the variables of AWS as the
 // broker does, so that the keys of one store never go to the endpoint of another.
 func (p *backupPlace) resolve() (url string, access objects.Access, err error) {
 	if p.file == "" {
+		p.key = wire.NewSecret(strings.TrimSpace(os.Getenv("TROUPE_BACKUP_KEY")))
 		access = objects.Access{
 			Endpoint:    cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
 			Region:      cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
@@ -102,13 +109,15 @@ func (p *backupPlace) resolve() (url string, access objects.Access, err error) {
 		if err != nil {
 			return "", access, err
 		}
+		p.key = cfg.BackupKey()
 		if url, access = cfg.BackupPlace(); url == "" && p.url == "" {
 			return "", access, usagef("%s has no backup.url; give --url", p.file)
 		}
 	}
 	access.Endpoint, access.Region = cmp.Or(p.endpoint, access.Endpoint), cmp.Or(p.region, access.Region)
+	access.Addressing = cmp.Or(p.addressing, access.Addressing)
 	if p.instance {
-		access = objects.Access{Endpoint: access.Endpoint, Region: access.Region, Credentials: "instance"}
+		access = objects.Access{Endpoint: access.Endpoint, Region: access.Region, Addressing: access.Addressing, Credentials: "instance"}
 	}
 	if url, err = objects.ParseURL(cmp.Or(p.url, url)); err != nil {
 		return "", access, usagef("--url: %w", err)

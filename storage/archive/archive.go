@@ -1,20 +1,22 @@
 // Package archive keeps backups in a store of objects. ../FORMAT.md describes the bytes.
 //
-//	CLUSTER/backups/ID.running      exists while a backup is being made
+//	CLUSTER/backups/ID.running      exists while a backup is being made; ID-N.running renews it
 //	CLUSTER/backups/ID.manifest     the metadata, and the pieces of each partition; put last, it makes the backup exist
 //	CLUSTER/data/ID/RANDOM-N.data   record batches that the backup ID has copied; later backups use them too
 //	CLUSTER/tiers/...               objects of tiered storage, which a backup can refer to (tiered.go)
 //
-// No object but ID.running is ever put twice, and nothing needs a conditional put. So any number of programs may use an
+// No object is ever put twice, and nothing needs a conditional put. So any number of programs may use an
 // archive at the same time.
 //
 // Invariants:
 //
 //   - A manifest is put only after all objects that it names.
 //   - An object is deleted only if no manifest names it, and no backup of its cluster is being made (sweep.go).
+//   - A receipt of the store is no proof that it has an object, and an empty listing is no proof that it has none.
 //   - A reader passes on only batches whose checksum, partition and offsets it has checked (data.go).
 //
 // Begin with manifest.go and data.go, which have the format, and draft.go and upload.go, which make a backup.
+// repack.go takes deleted records out of the objects that backups share.
 package archive
 
 import (

@@ -73,7 +73,7 @@ func (a *testArchive) backUp(cluster string, end wire.Offset) *Manifest {
 
 func (a *testArchive) problems(id string) []string {
 	a.t.Helper()
-	v, err := a.Verify(a.t.Context(), id, "")
+	v, err := a.Verify(a.t.Context(), id, "", wire.Secret{})
 	a.must(err)
 	return v.Problems
 }
@@ -161,7 +161,7 @@ func TestLargePartitionIsReadBackInOrderAndVerifiedInParts(t *testing.T) {
 		v, parts := wire.VerifiedBackup{}, 0
 		for ; parts == 0 || v.Next != ""; parts++ {
 			var err error
-			v, err = a.Verify(t.Context(), "", v.Next)
+			v, err = a.Verify(t.Context(), "", v.Next, wire.Secret{})
 			a.must(err)
 		}
 		if parts != 3 || v.Checked != m.Bytes {
@@ -248,6 +248,12 @@ func TestAbandonedBackupIsSweptAndCannotComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newArchive(t)
 		d, m := a.begin("c", 2, 10)
+		a.memory.SetFault(func(op, key string) error {
+			if op == objectstest.Put && a.memory.Content(key) != nil {
+				t.Errorf("%s is overwritten", key)
+			}
+			return nil
+		})
 		for range 3 * abandonedAfter / renewAfter {
 			time.Sleep(renewAfter)
 			a.must(d.Renew(t.Context()))
@@ -255,6 +261,7 @@ func TestAbandonedBackupIsSweptAndCannotComplete(t *testing.T) {
 		if _, err := a.Sweep(t.Context(), "c"); !errors.Is(err, ErrRunning) {
 			t.Errorf("sweep during a long backup = %v, want ErrRunning", err)
 		}
+		a.must(d.checkAlive(t.Context()))
 		time.Sleep(abandonedAfter)
 		if _, err := a.Sweep(t.Context(), "c"); err != nil || len(a.memory.Keys("")) > 0 {
 			t.Errorf("sweep after the backup was abandoned = %v, and leaves %q; want nothing left", err, a.memory.Keys(""))

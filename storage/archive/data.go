@@ -36,11 +36,11 @@ func (r *Reader) Read(ctx context.Context, tp wire.TopicPartition, p wire.Backup
 		return err
 	}
 	defer func() { _ = content.Close() }()
-	return r.read(content, tp, p, use)
+	return r.read(content, tp, p, func(batches []byte, _ wire.Offset) error { return use(batches) })
 }
 
-// read reads a piece from content, which begins at the piece.
-func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPiece, use func(batches []byte) error) error {
+// read reads a piece from content, which begins at the piece. The function use also gets the end offset of each chunk.
+func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPiece, use func([]byte, wire.Offset) error) error {
 	key, next := keyOf(r.cluster, p.Object), p.From
 	for position, end := p.Position, p.Position+p.Bytes; position < end; position += int64(len(r.chunk)) {
 		r.chunk = slices.Grow(r.chunk[:0], chunkHead)[:chunkHead]
@@ -66,7 +66,7 @@ func (r *Reader) read(content io.Reader, tp wire.TopicPartition, p wire.BackupPi
 		if next > p.To && isTiered(p) {
 			batches, next = batchesBelow(batches, p.To), p.To
 		}
-		if err := use(batches); err != nil {
+		if err := use(batches, next); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// The object ID.running keeps sweeps away while a backup is being made. Its maker puts it again after each renewAfter. A sweep
-// removes an object that is older than abandonedAfter, because its maker has died.
+// The object ID.running keeps sweeps away while a backup is being made. Its maker adds an ID-N.running after each renewAfter. A sweep
+// removes these marks once all are older than abandonedAfter, because their maker has died.
 const (
 	renewAfter     = 5 * time.Minute
 	abandonedAfter = time.Hour
@@ -24,9 +24,12 @@ const (
 type Draft struct {
 	Ref
 
-	archive *Archive
-	renewed time.Time
-	doubt   bool // the manifest may exist, or may still appear
+	First bool // the store has shown no earlier backup of the cluster
+
+	archive  *Archive
+	renewals []string // keys
+	renewed  time.Time
+	doubt    bool // the manifest may exist, or may still appear
 }
 
 // Begin begins a backup of a cluster. The caller must call End. Begin also returns the logs of the backup with the id base, as far as
@@ -37,11 +40,11 @@ func (a *Archive) Begin(ctx context.Context, cluster, base string) (*Draft, Logs
 		return nil, nil, err
 	}
 	now := a.now()
-	d := &Draft{Ref: Ref{cluster, newID(now)}, archive: a, renewed: now}
+	d := &Draft{Ref: Ref{cluster, newID(now)}, First: len(refs) == 0, archive: a, renewed: now}
 	if n := len(refs); n > 0 && refs[n-1].Began().After(now.Add(-time.Millisecond)) {
 		d.ID = newID(refs[n-1].Began().Add(time.Millisecond)) // ids must ascend, also if a clock is wrong
 	}
-	if err := a.store.Put(ctx, d.running(), nil); err != nil {
+	if err := a.putAndCheck(ctx, d.running(), nil); err != nil {
 		return nil, nil, err
 	}
 	if base == "" {
@@ -52,6 +55,22 @@ func (a *Archive) Begin(ctx context.Context, cluster, base string) (*Draft, Logs
 		return nil, nil, errors.Join(err, d.End(ctx))
 	}
 	return d, logs, nil
+}
+
+// putAndCheck puts an object, and reads it back.
+func (a *Archive) putAndCheck(ctx context.Context, key string, content []byte) error {
+	if err := a.store.Put(ctx, key, content); err != nil {
+		return err
+	}
+	has, err := objects.Has(ctx, a.store, key, content)
+	if err == nil && !has {
+		return notKept(key)
+	}
+	return err
+}
+
+func notKept(key string) error {
+	return fmt.Errorf("the store has accepted %s, but does not have it: check backup.url, the endpoint and the store", key)
 }
 
 // intactLogs returns the logs of a backup. Each one ends before its first piece whose object is missing or too short.
@@ -68,10 +87,15 @@ func (a *Archive) intactLogs(ctx context.Context, ref Ref) (Logs, error) {
 	}
 	for tp, log := range m.Logs {
 		if i := slices.IndexFunc(log.Pieces, sizes.lack); i >= 0 {
-			m.Logs[tp] = Log{Start: log.Start, End: max(log.Start, log.Pieces[i].From), Pieces: log.Pieces[:i]}
+			m.Logs[tp] = log.before(i)
 		}
 	}
 	return m.Logs, nil
+}
+
+// before returns the part of a log that precedes a piece.
+func (l Log) before(piece int) Log {
+	return Log{Start: l.Start, End: max(l.Start, l.Pieces[piece].From), Pieces: l.Pieces[:piece]}
 }
 
 // sizes has the size of each data object of a cluster, by name.
@@ -128,8 +152,10 @@ func (d *Draft) Renew(ctx context.Context) error {
 	if err := d.checkAlive(ctx); err != nil {
 		return err
 	}
-	d.renewed = now
-	return d.archive.store.Put(ctx, d.running(), nil)
+	// The key sorts before ID.running. So the sweep of an older version finds it before that sweep would remove ID.running.
+	key := Ref{d.Cluster, fmt.Sprintf("%s-%d", d.ID, len(d.renewals)+1)}.running()
+	d.renewed, d.renewals = now, append(d.renewals, key)
+	return d.archive.putAndCheck(ctx, key, nil)
 }
 
 // checkAlive returns an error if a sweep may have taken the backup for abandoned.
@@ -141,11 +167,11 @@ func (d *Draft) checkAlive(ctx context.Context) error {
 }
 
 func (a *Archive) checkRunning(ctx context.Context, ref Ref) error {
-	r, err := a.store.Get(ctx, ref.running(), 0, -1)
-	if err != nil {
-		return err
+	has, err := objects.Has(ctx, a.store, ref.running(), nil)
+	if err == nil && !has {
+		return fmt.Errorf("%s: %w", ref.running(), objects.ErrNotFound)
 	}
-	return r.Close()
+	return err
 }
 
 // Bytes returns the size of the pieces of logs, and the part of it that this backup has copied.
@@ -169,14 +195,32 @@ func (d *Draft) Complete(ctx context.Context, m *Manifest) error {
 	}
 	content, err := m.encode()
 	if err == nil {
+		err = d.checkAlive(ctx) // first, so that the store which lists the objects is the one where the backup has begun
+	}
+	if err == nil {
 		err = d.archive.CheckObjects(ctx, d.Cluster, m.Logs)
 	}
 	if err == nil {
 		err = d.checkAlive(ctx)
 	}
 	if err == nil {
-		err = d.archive.store.Put(ctx, d.manifest(), content)
+		err = d.archive.putAndCheck(ctx, d.manifest(), content)
 		d.doubt = err != nil
+	}
+	if err == nil {
+		err = d.checkListed(ctx)
+	}
+	return err
+}
+
+// checkListed returns an error unless one listing shows both the manifest and ID.running. Otherwise another store may have
+// taken the manifest.
+func (d *Draft) checkListed(ctx context.Context) error {
+	listed, err := d.archive.store.List(ctx, backupsOf(d.Cluster))
+	for _, key := range []string{d.running(), d.manifest()} {
+		if err == nil && !slices.ContainsFunc(listed, func(o objects.Object) bool { return o.Key == key }) {
+			return notKept(key)
+		}
 	}
 	return err
 }
@@ -186,5 +230,5 @@ func (d *Draft) End(ctx context.Context) error {
 	if d.doubt {
 		return nil
 	}
-	return d.archive.store.Delete(ctx, d.running())
+	return d.archive.store.Delete(ctx, append(d.renewals, d.running())...)
 }

@@ -71,6 +71,8 @@ type summary struct {
 	CopiedBytes    int64  `msgpack:"copied_bytes"`
 	Users          uint32 `msgpack:"users"`
 	UsersLeftOut   uint32 `msgpack:"users_left_out"`
+	MirroredTopics uint32 `msgpack:"mirrored_topics,omitempty"`
+	MirroredNames  string `msgpack:"mirrored_names,omitempty"`
 }
 
 type body struct {
@@ -101,7 +103,7 @@ type storedPiece struct {
 func (m *Manifest) encode() ([]byte, error) {
 	s := summary{
 		m.ID, m.ClusterID, m.Time.UnixMilli(), uint32(m.Topics), uint32(m.Partitions), uint32(m.ExcludedTopics),
-		m.Bytes, m.CopiedBytes, uint32(m.Users), uint32(m.UsersLeftOut),
+		m.Bytes, m.CopiedBytes, uint32(m.Users), uint32(m.UsersLeftOut), uint32(m.MirroredTopics), m.MirroredNames,
 	}
 	b := body{Metadata: m.Metadata, Secrets: m.Secrets}
 	numbers := make(map[string]uint32)
@@ -179,6 +181,7 @@ func readSummary(r io.Reader, ref Ref) (wire.Backup, error) {
 	return wire.Backup{
 		ID: s.ID, ClusterID: s.Cluster, Time: time.UnixMilli(s.Time), Topics: count(s.Topics), Partitions: count(s.Partitions),
 		ExcludedTopics: count(s.ExcludedTopics), Bytes: s.Bytes, CopiedBytes: s.CopiedBytes, Users: count(s.Users), UsersLeftOut: count(s.UsersLeftOut),
+		MirroredTopics: count(s.MirroredTopics), MirroredNames: s.MirroredNames,
 	}, nil
 }
 

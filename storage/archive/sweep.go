@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -55,7 +56,7 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 	}
 	maps.DeleteFunc(unused, func(name string, _ int64) bool { return !strings.HasSuffix(name, dataSuffix) })
 	kept, err := a.settledBackups(ctx, cluster)
-	if err != nil {
+	if err != nil || len(unused) == 0 {
 		return 0, err
 	}
 	for _, ref := range slices.Backward(kept) {
@@ -66,7 +67,7 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 			return 0, err
 		}
 	}
-	if err := a.checkSettled(ctx, cluster, kept); err != nil {
+	if err := a.checkSettled(ctx, cluster, kept, dataOf(cluster)); err != nil {
 		return 0, err
 	}
 	keys := make([]string, 0, len(unused))
@@ -76,12 +77,10 @@ func (a *Archive) Sweep(ctx context.Context, cluster string) (freed int64, err e
 	return freed, a.store.Delete(ctx, keys...)
 }
 
-// eachPiece visits the pieces of a backup, unless it has just been deleted.
+// eachPiece visits the pieces of a backup. It also fails if the manifest is missing: the store may only have lost sight of it.
 func (a *Archive) eachPiece(ctx context.Context, ref Ref, visit func(wire.BackupPiece)) error {
 	m, err := a.Load(ctx, ref)
-	if errors.Is(err, objects.ErrNotFound) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return fmt.Errorf("cannot tell which objects backup %s needs: %w", ref.ID, err)
 	}
 	for _, log := range m.Logs {
@@ -92,22 +91,57 @@ func (a *Archive) eachPiece(ctx context.Context, ref Ref, visit func(wire.Backup
 	return nil
 }
 
-// checkSettled returns ErrRunning if a cluster has other backups than the known ones, running or complete.
-func (a *Archive) checkSettled(ctx context.Context, cluster string, known []Ref) error {
-	now, err := a.settledBackups(ctx, cluster)
-	if err == nil && slices.ContainsFunc(now, func(ref Ref) bool { return !slices.Contains(known, ref) }) {
-		return ErrRunning
+// errUnsteady means that a sweep has deleted nothing, because the listings of the store contradict each other.
+var errUnsteady = errors.New("the listing of the store has changed meanwhile")
+
+// checkSettled returns an error unless a cluster has exactly the known backups, and none that runs. The caller has found
+// objects in the folder swept. checkSettled lists twice, since a listing is not atomic: it could miss both objects of a backup
+// that ends meanwhile.
+func (a *Archive) checkSettled(ctx context.Context, cluster string, known []Ref, swept string) error {
+	for range 2 {
+		switch now, err := a.settledBackups(ctx, cluster); {
+		case err != nil:
+			return err
+		case slices.ContainsFunc(now, func(ref Ref) bool { return !slices.Contains(known, ref) }):
+			return ErrRunning
+		case len(now) < len(known):
+			return errUnsteady
+		}
+	}
+	if len(known) == 0 {
+		return a.checkNoBackups(ctx, cluster, swept)
+	}
+	return nil
+}
+
+// checkNoBackups returns an error unless one and the same listing shows the folder swept, and no backup. An empty listing
+// proves nothing, since a share that is not mounted gives one too.
+func (a *Archive) checkNoBackups(ctx context.Context, cluster, swept string) error {
+	root, backups := path.Split(path.Clean(backupsOf(cluster)))
+	folders, err := a.store.Folders(ctx, root)
+	if err != nil || slices.Contains(folders, path.Base(swept)) && !slices.Contains(folders, backups) {
+		return err
+	}
+	listed, err := a.store.List(ctx, root) // can be long, but the folder of the backups rarely outlasts them
+	isSwept := func(o objects.Object) bool { return strings.HasPrefix(o.Key, swept) }
+	isBackup := func(o objects.Object) bool {
+		_, running := refIn(cluster, o.Key, runningSuffix)
+		_, complete := refIn(cluster, o.Key, manifestSuffix)
+		return running || complete
+	}
+	if err == nil && (!slices.ContainsFunc(listed, isSwept) || slices.ContainsFunc(listed, isBackup)) {
+		return errUnsteady
 	}
 	return err
 }
 
-// settledBackups returns the backups of a cluster, or ErrRunning. It lists them twice, since a listing is not atomic: it could miss
-// both objects of a backup that ends meanwhile.
+// settledBackups returns the backups of a cluster, or ErrRunning. It removes the marks of abandoned backups.
 func (a *Archive) settledBackups(ctx context.Context, cluster string) ([]Ref, error) {
 	listed, err := a.store.List(ctx, backupsOf(cluster))
 	if err != nil {
 		return nil, err
 	}
+	var abandoned []string
 	for _, o := range listed {
 		if _, running := refIn(cluster, o.Key, runningSuffix); !running {
 			continue
@@ -115,9 +149,7 @@ func (a *Archive) settledBackups(ctx context.Context, cluster string) ([]Ref, er
 		if a.now().Sub(o.Modified) < abandonedAfter {
 			return nil, ErrRunning
 		}
-		if err := a.store.Delete(ctx, o.Key); err != nil {
-			return nil, err
-		}
+		abandoned = append(abandoned, o.Key)
 	}
-	return a.Backups(ctx, cluster)
+	return completeIn(cluster, listed), a.store.Delete(ctx, abandoned...)
 }

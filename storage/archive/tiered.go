@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/tier"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/remote"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -124,9 +125,11 @@ func (k *Keeper) Kept(ctx context.Context, a *Archive, cluster string) (func(key
 	refs := completeIn(cluster, listed)
 	needed, err := k.update(ctx, a, refs)
 	if err == nil && len(listed) > 0 {
-		err = a.checkSettled(ctx, cluster, refs)
+		err = a.checkSettled(ctx, cluster, refs, remote.Root(cluster))
+	} else if err == nil {
+		err = a.checkNoBackups(ctx, cluster, remote.Root(cluster))
 	}
-	if errors.Is(err, ErrRunning) {
+	if errors.Is(err, ErrRunning) || errors.Is(err, errUnsteady) || errors.Is(err, objects.ErrNotFound) {
 		return func(key string) bool { return strings.HasSuffix(key, dataSuffix) }, nil
 	} else if err != nil {
 		return nil, err

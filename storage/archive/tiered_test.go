@@ -49,6 +49,8 @@ func TestKeeperFollowsBackupsAndReadsFewManifests(t *testing.T) {
 			t.Errorf("%s: objects %q are kept after %d reads, want %q after %d", when, got, reads, want, wantReads)
 		}
 	}
+	expect("in an empty store", "abcde", 0)
+	a.must(a.memory.Put(t.Context(), "c/tiers/e.data", nil))
 	expect("without backups", "", 0)
 	d, m := a.refer("ab")
 	expect("during a backup", "abcde", 0)

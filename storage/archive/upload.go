@@ -26,7 +26,7 @@ type Records interface {
 	Release()
 }
 
-// ErrSource is wrapped by an error of Upload that comes from a Source, not from the store.
+// ErrSource is wrapped by an error of Upload or Repack that comes from the records to copy, not from the store.
 var ErrSource = errors.New("cannot read the records")
 
 // parallelPuts is the largest number of objects that an upload has in memory.

@@ -20,8 +20,9 @@ const (
 )
 
 // Verify reads a part of a backup as a restore would. The id "" means the newest backup. For the first part, after is "".
-// For each further part, it is the field Next of the previous result, which also names the backup.
-func (a *Archive) Verify(ctx context.Context, id, after string) (v wire.VerifiedBackup, err error) {
+// For each further part, it is the field Next of the previous result, which also names the backup. Unless the key is empty, the
+// first part tries it on the users.
+func (a *Archive) Verify(ctx context.Context, id, after string, key wire.Secret) (v wire.VerifiedBackup, err error) {
 	if after != "" {
 		id, after, _ = strings.Cut(after, "/")
 	}
@@ -36,6 +37,11 @@ func (a *Archive) Verify(ctx context.Context, id, after string) (v wire.Verified
 		return v, err
 	}
 	v.Backup = m.Backup
+	if after == "" && m.Secrets != nil && key.Reveal() != "" {
+		if _, err := Unseal(key, ref, m.Secrets); err != nil {
+			v.Problems = append(v.Problems, err.Error())
+		}
+	}
 	reader, began, last := a.Reader(ref.Cluster), a.now(), ""
 	for pieces := range m.Logs.byObject {
 		if name := pieces[0].Object; name > after {
@@ -44,7 +50,7 @@ func (a *Archive) Verify(ctx context.Context, id, after string) (v wire.Verified
 				break
 			}
 			last = name
-			if err := reader.verify(ctx, pieces); errors.Is(err, ErrDamaged) || errors.Is(err, objects.ErrNotFound) {
+			if err := reader.scan(ctx, pieces, func(int, []byte, wire.Offset) {}); isLost(err) {
 				v.Problems = append(v.Problems, err.Error())
 			} else if err != nil {
 				return wire.VerifiedBackup{}, err
@@ -56,6 +62,9 @@ func (a *Archive) Verify(ctx context.Context, id, after string) (v wire.Verified
 	}
 	return v, nil
 }
+
+// isLost reports whether an error is about a missing or damaged object, and not about the store.
+func isLost(err error) bool { return errors.Is(err, ErrDamaged) || errors.Is(err, objects.ErrNotFound) }
 
 // byObject yields the pieces in each object, in the order of names and positions.
 func (l Logs) byObject(yield func([]wire.CopiedPiece) bool) {
@@ -80,8 +89,8 @@ func (l Logs) byObject(yield func([]wire.CopiedPiece) bool) {
 	}
 }
 
-// verify checks the pieces of one object with one request.
-func (r *Reader) verify(ctx context.Context, pieces []wire.CopiedPiece) error {
+// scan reads the pieces of one object with one request, and visits their chunks.
+func (r *Reader) scan(ctx context.Context, pieces []wire.CopiedPiece, visit func(piece int, batches []byte, end wire.Offset)) error {
 	key := keyOf(r.cluster, pieces[0].Object)
 	content, err := r.archive.store.Get(ctx, key, 0, -1)
 	if err != nil {
@@ -89,11 +98,12 @@ func (r *Reader) verify(ctx context.Context, pieces []wire.CopiedPiece) error {
 	}
 	defer func() { _ = content.Close() }()
 	position := int64(0)
-	for _, p := range pieces {
+	for i, p := range pieces {
 		if _, err := io.Copy(io.Discard, io.LimitReader(content, p.Position-position)); err != nil {
 			return err
 		}
-		if err := r.read(content, p.TopicPartition, p.BackupPiece, func([]byte) error { return nil }); err != nil {
+		use := func(batches []byte, end wire.Offset) error { visit(i, batches, end); return nil }
+		if err := r.read(content, p.TopicPartition, p.BackupPiece, use); err != nil {
 			return err
 		}
 		position = p.Position + p.Bytes
