@@ -65,7 +65,7 @@ func TestOffsetFromBeforeWayBackSkipsNoReplacedRecord(t *testing.T) {
 		old.changeMirror(wire.MirrorForce)
 		old.leader(orders, 0)
 		old.any().expectCommitted("readers", "orders", 2)
-		old.any().expectCommitted("left-out", "orders", 0)
+		old.any().expectCommitted("left-out", "orders", 1)
 	})
 }
 

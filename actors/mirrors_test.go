@@ -353,7 +353,7 @@ func TestReverseMirrorBringsOldClusterBack(t *testing.T) {
 				t.Errorf("plan = %+v, want that the topic exists", plan)
 			}
 			if uncopied != "" {
-				old.awaitStopped("not copied before the failover, at least the offsets 1 to")
+				old.awaitStopped("not copied before the failover, within the offsets 1 to")
 				old.changeMirror(wire.MirrorRestart)
 			}
 			old.changeMirror(wire.MirrorPromote)

@@ -84,6 +84,9 @@ func (p *MirroredPartition) fields(c *codec) {
 	number(c, &p.OpenTransactions)
 	number(c, &p.Skipped)
 	text(c, &p.Problem)
+	if c.more() { // older versions do not send these fields
+		number(c, &p.Unverified.Start, &p.Unverified.End)
+	}
 }
 
 func (m *MirroredGroup) fields(c *codec) {

@@ -1,6 +1,9 @@
 package wire
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // This file has what operators see of mirrors. mirror_work.go has what the brokers tell each other.
 
@@ -156,7 +159,31 @@ type MirroredPartition struct {
 	Problem     string // why nothing is copied at the moment, or ""
 	Stopped     bool   // the problem lasts until an operator acts
 	Restartable bool   // MirrorRestart ends the stop
+
+	// Unverified has the offsets that may differ from the source, although the copy goes on. Retention or compaction had
+	// removed the records to compare.
+	Unverified OffsetRange
 }
+
+// OffsetRange is a range of offsets. End is exclusive.
+type OffsetRange struct{ Start, End Offset }
+
+// Empty reports whether the range has no offset.
+func (r OffsetRange) Empty() bool { return r.Start >= r.End }
+
+// Cover returns the smallest range that has the offsets of both ranges.
+func (r OffsetRange) Cover(other OffsetRange) OffsetRange {
+	switch {
+	case other.Empty():
+		return r
+	case r.Empty():
+		return other
+	}
+	return OffsetRange{min(r.Start, other.Start), max(r.End, other.End)}
+}
+
+// String names the first and the last offset, as in "offsets 5 to 9".
+func (r OffsetRange) String() string { return fmt.Sprintf("offsets %d to %d", r.Start, r.End-1) }
 
 // Lag returns the number of offsets that are not copied yet, or false if that is unknown.
 func (p *MirroredPartition) Lag() (int64, bool) {

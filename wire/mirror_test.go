@@ -12,6 +12,7 @@ func mirrorSamples() map[string]Message {
 		Groups: []string{"billing*"}, ExcludeGroups: []string{"billing-test"}, ACLs: true, BytesPerSecond: 1 << 33, Reverse: true,
 	}
 	partition := MirroredPartition{Start: 1, End: 2, SourceEnd: 1 << 40, Behind: time.Minute, Stopped: true, Restartable: true, OpenTransactions: 3, Skipped: 4, Problem: "lost"}
+	partition.Unverified = OffsetRange{5, 6}
 	group := MirroredGroup{Group: "billing", Copied: 1, Pending: 2, Moved: 3, Problem: "refused"}
 	return map[string]Message{
 		"create mirror": &CreateMirror{MirrorConfig: config, DryRun: true, Login: MirrorLogin{

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -35,11 +36,12 @@ type puller struct {
 
 // pull is one partition in one local leader epoch.
 type pull struct {
-	part            *replica.Partition
-	epoch           wire.LeaderEpoch
-	sourceID        wire.TopicID
-	state           mirror.Partition
-	deleteRetention time.Duration
+	part             *replica.Partition
+	epoch            wire.LeaderEpoch
+	sourceID         wire.TopicID
+	state            mirror.Partition
+	deleteRetention  time.Duration
+	storesUnverified bool // otherwise only the cursor knows the unverified offsets
 
 	cursor       *mirror.Cursor         // nil until the log was read
 	unread       bool                   // the log must be read before the next request
@@ -144,7 +146,7 @@ func (p *puller) scan() {
 			if one == nil || one.epoch != state.LeaderEpoch {
 				one = &pull{part: part, epoch: state.LeaderEpoch, sourceID: t.SourceID, unread: true}
 			}
-			one.state, one.deleteRetention = t.Partitions[number], config.DeleteRetention
+			one.state, one.deleteRetention, one.storesUnverified = t.Partitions[number], config.DeleteRetention, image.StoresUnverified()
 			p.pulls = append(p.pulls, one)
 		}
 	}
@@ -193,6 +195,9 @@ func (p *puller) perform(one *pull, effects mirror.Effects) {
 	if start := one.cursor.Committed(view.HighWatermark); start > view.Start {
 		p.Partitions.AdvanceMirrorStart(one.part, one.epoch, start)
 	}
+	if r := effects.Unverified; !r.Empty() {
+		p.logger(one).Warn("mirrored records cannot be compared with the source", "offset", r.Start, "leo", r.End)
+	}
 	if effects.Stop.Why != "" || effects.Restart != 0 {
 		p.interrupt(one, effects, view)
 	}
@@ -204,12 +209,15 @@ func (p *puller) interrupt(one *pull, effects mirror.Effects, view *replica.Lead
 	one.interruption = &metadata.Interruption{
 		TopicPartition: one.part.TP, LeaderEpoch: one.epoch, End: end, Stop: effects.Stop, Restart: effects.Restart,
 	}
-	logger := p.Sys.Logger.With("mirror", p.mirror.Name, "topic", one.part.Topic, "partition", one.part.TP.Partition)
 	if effects.Stop.Why != "" {
-		logger.Error("mirrored partition stops", "err", effects.Stop.Why)
+		p.logger(one).Error("mirrored partition stops", "err", effects.Stop.Why)
 	} else if end > one.state.RestartOffset {
-		logger.Warn("source has deleted records before they were mirrored", "leo", end, "offset", effects.Restart)
+		p.logger(one).Warn("source has deleted records before they were mirrored", "leo", end, "offset", effects.Restart)
 	}
+}
+
+func (p *puller) logger(one *pull) *slog.Logger {
+	return p.Sys.Logger.With("mirror", p.mirror.Name, "topic", one.part.Topic, "partition", one.part.TP.Partition)
 }
 
 // post sends the puller a message from another goroutine.
@@ -234,7 +242,7 @@ func (p *puller) onAppended(msg *appended) {
 		one.problem, one.failures = nil, 0
 		p.perform(one, mirror.Effects{})
 	}
-	if blocked || one.unread {
+	if blocked || one.unread || one.task().kind == taskSearch {
 		p.alarm.Set(p.Sys.Now())
 	}
 }
@@ -247,8 +255,7 @@ func (p *puller) fail(one *pull, problem error) {
 		return
 	}
 	if _, ok := p.warned.Allow(wire.Code(problem).Error(), now); ok {
-		p.Sys.Logger.Warn("partition cannot be mirrored now",
-			"mirror", p.mirror.Name, "topic", one.part.Topic, "partition", one.part.TP.Partition, "err", mirror.Text(problem))
+		p.logger(one).Warn("partition cannot be mirrored now", "err", mirror.Text(problem))
 	}
 }
 

@@ -21,6 +21,7 @@ type taskKind int8
 const (
 	taskNone taskKind = iota
 	taskRead
+	taskSearch
 	taskLocate
 	taskFetch
 	taskBound
@@ -59,11 +60,18 @@ func (one *pull) task() task {
 		return task{}
 	case one.unread:
 		return task{kind: taskRead}
+	case one.storesUnverified && !one.cursor.Unverified().Empty() && one.cursor.Unverified() != one.state.Unverified:
+		return task{kind: taskInterrupt}
 	}
 	switch leader := one.cursor.Place().Leader.Broker; one.cursor.Step() {
 	case mirror.Locating:
 		return task{kind: taskLocate}
-	case mirror.Comparing, mirror.Copying:
+	case mirror.Reading, mirror.Tracing:
+		if one.uncommitted > 0 {
+			return task{}
+		}
+		return task{kind: taskSearch}
+	case mirror.Comparing, mirror.Searching, mirror.Copying:
 		return task{taskFetch, leader}
 	case mirror.Bounding:
 		return task{taskBound, leader}
@@ -118,6 +126,8 @@ func (p *puller) begin(t task, l *lane, now time.Time) {
 	switch t.kind {
 	case taskRead:
 		run = readLogs(pulls)
+	case taskSearch:
+		run = searchLogs(pulls)
 	case taskLocate:
 		run = locate(p.mirror, pulls)
 	case taskFetch:
@@ -171,6 +181,30 @@ func readLogs(pulls []*pull) request {
 			}
 			return mirror.Effects{Problem: errs[i]}
 		}
+	}
+}
+
+// searchLogs reads what the cursors need of the local logs to compare them with the source.
+func searchLogs(pulls []*pull) request {
+	steps, offsets := make([]mirror.Step, len(pulls)), make([]wire.Offset, len(pulls))
+	for i, one := range pulls {
+		steps[i], offsets[i] = one.cursor.Step(), one.cursor.LocalOffset()
+	}
+	return func(context.Context, Source) func(int, *pull) mirror.Effects {
+		answers := make([]func() mirror.Effects, len(pulls))
+		for i, one := range pulls {
+			switch view := one.view(); {
+			case view == nil:
+				answers[i] = func() mirror.Effects { return mirror.Effects{Problem: errNotLeading} }
+			case steps[i] == mirror.Reading:
+				batches, err := view.MirrorBatches(offsets[i])
+				answers[i] = func() mirror.Effects { return one.cursor.Read(batches, err) }
+			default:
+				lastStable := view.LastStableAt(offsets[i])
+				answers[i] = func() mirror.Effects { return one.cursor.Traced(lastStable) }
+			}
+		}
+		return func(i int, _ *pull) mirror.Effects { return answers[i]() }
 	}
 }
 
@@ -249,11 +283,15 @@ func (p *puller) bound(pulls []*pull) request {
 // maxInterruptions limits the size of a command.
 const maxInterruptions = 1000
 
-// tellController sends stops and restarts. The task lasts until the image has the stop, or another leader epoch.
+// tellController sends stops, restarts and unverified offsets. The task lasts until the image has them, or another leader epoch.
 func (p *puller) tellController(pulls []*pull) request {
 	var command metadata.InterruptMirror
 	for _, one := range pulls {
-		command.Partitions = append(command.Partitions, *one.interruption)
+		i := one.interruption
+		if i == nil {
+			i = &metadata.Interruption{TopicPartition: one.part.TP, LeaderEpoch: one.epoch, Unverified: one.cursor.Unverified()}
+		}
+		command.Partitions = append(command.Partitions, *i)
 	}
 	return func(ctx context.Context, _ Source) func(int, *pull) mirror.Effects {
 		return failing(p.Controller.AskForError(ctx, command))

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
@@ -35,6 +36,27 @@ func (v *LeaderView) MirrorLog() (mirror.Log, error) {
 	last, err := record.ParseHeader(batch.Bytes)
 	log.Last = &last
 	return log, err
+}
+
+// MirrorBatches returns the batches for mirror.Cursor.Read. It reads the disk.
+func (v *LeaderView) MirrorBatches(from wire.Offset) ([]byte, error) {
+	batches, _, _, err := v.Log.ReadBuffer(max(from, v.Log.StartOffset()), v.Log.EndOffset(), mirror.SearchBytes)
+	if batches == nil {
+		return nil, err
+	}
+	defer batches.Release()
+	return bytes.Clone(batches.Bytes), nil
+}
+
+// LastStableAt returns the last stable offset that the log would have if it ended at an offset. It reads the disk, and returns
+// the log start if that fails.
+func (v *LeaderView) LastStableAt(end wire.Offset) wire.Offset {
+	start, producers := v.Log.StartOffset(), replica.NewProducers()
+	load, replay := restoring(producers, 0)
+	if end <= start || v.Log.ProducersAt(end, load, replay) != nil {
+		return start
+	}
+	return replica.LastStable(start, end, producers.Unstable(end))
 }
 
 // mirrorTimeout is how long mirrored batches may wait for the followers.

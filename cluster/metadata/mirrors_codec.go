@@ -61,9 +61,15 @@ func (f *codec) mirroredTopic(t *mirror.Topic) {
 			number(f, &p.Skipped)
 			text(f, &p.Stop.Why)
 			f.bool(&p.Stop.Differs, &p.Stop.Unreadable, &p.Overdue)
-			if f.includes(p.Stop.From != 0 || !p.Replaced.At.IsZero()) {
+			compared := !p.Unverified.Empty() || !p.Inherited.At.IsZero() || p.CopiedBelow != 0
+			if f.includes(compared || p.Stop.From != 0 || !p.Replaced.At.IsZero()) {
 				number(f, &p.Stop.From, &p.Replaced.From)
 				f.moment(&p.Replaced.At)
+			}
+			if f.includes(compared) {
+				number(f, &p.Unverified.Start, &p.Unverified.End, &p.Inherited.End)
+				f.moment(&p.Inherited.At)
+				number(f, &p.CopiedBelow)
 			}
 		})
 		if f.includes(!t.TakenOver.IsZero() || !t.Forced.IsZero()) {
@@ -151,8 +157,8 @@ func (c *InterruptMirror) fields(f *codec) {
 		number(f, &i.End, &i.Restart)
 		text(f, &i.Stop.Why)
 		f.bool(&i.Stop.Differs, &i.Stop.Unreadable)
-		if f.includes(i.Stop.From != 0) {
-			number(f, &i.Stop.From)
+		if f.includes(i.Stop.From != 0 || !i.Unverified.Empty()) {
+			number(f, &i.Stop.From, &i.Unverified.Start, &i.Unverified.End)
 		}
 	})
 }

@@ -7,8 +7,14 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// InterruptMirror stops or restarts mirrored partitions for their leader. It ignores those that have another leader
-// epoch by now. The reply is nil.
+// versionComparisons is the first metadata version with Unverified, Inherited and CopiedBelow in a mirror.Partition.
+const versionComparisons = 8
+
+// StoresUnverified reports whether an Interruption may have unverified offsets. An older controller would take it for a restart.
+func (img *Image) StoresUnverified() bool { return img.metadataVersion() >= versionComparisons }
+
+// InterruptMirror stops or restarts mirrored partitions for their leader, or notes their unverified offsets. It ignores those
+// that have another leader epoch by now. The reply is nil.
 type InterruptMirror struct{ Partitions []Interruption }
 
 // Interruption is a part of an InterruptMirror.
@@ -17,7 +23,8 @@ type Interruption struct {
 	LeaderEpoch wire.LeaderEpoch
 	End         wire.Offset // of the leader's log
 	Stop        mirror.Stop
-	Restart     wire.Offset // unless there is a Stop
+	Restart     wire.Offset      // unless there is a Stop
+	Unverified  wire.OffsetRange // unless it is empty, the partition neither stops nor restarts
 }
 
 // Decide implements Command.
@@ -26,11 +33,15 @@ func (c InterruptMirror) Decide(img *Image, env Env) Decision {
 	seen := make(map[wire.TopicPartition]bool)
 	for _, i := range c.Partitions {
 		t, p, ok := img.mirroredIn(i.TopicPartition, i.LeaderEpoch)
-		if !ok || seen[i.TopicPartition] {
+		if !ok || seen[i.TopicPartition] || !i.Unverified.Empty() && !img.StoresUnverified() {
 			continue
 		}
 		seen[i.TopicPartition] = true
 		state := &e.state(t).Partitions[p.number]
+		if !i.Unverified.Empty() {
+			state.Unverified = i.Unverified
+			continue
+		}
 		if i.Stop.Why != "" {
 			state.Stop = i.Stop
 			state.Stop.Why = shortFailure(i.Stop.Why)

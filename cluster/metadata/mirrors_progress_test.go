@@ -88,3 +88,24 @@ func TestLatePlannedPromotionIsRefused(t *testing.T) {
 		})
 	}
 }
+
+func TestMarkAndUnverifiedOffsetsOutlastDrillOnlyAfterUpgrade(t *testing.T) {
+	for _, level := range []uint16{versionComparisons - 1, versionComparisons} {
+		c, reverse, unverified := newMirroring(t), createOld(), wire.OffsetRange{Start: 120, End: 130}
+		c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: level}})
+		c.expect(c.mark(false), "")
+		c.do(c.interrupt(0, Interruption{Unverified: unverified}))
+		c.equal("leader epoch", c.epoch("t", 0), wire.LeaderEpoch(1005))
+		c.expect(action(wire.MirrorForce), "")
+		c.expect(action(wire.MirrorDelete), "")
+		reverse.Config.Reverse = true
+		c.expect(reverse, "")
+		c.expect(c.sync(atSource("t", 2)), "")
+		want := []any{wire.OffsetRange{}, mirror.Mark{}, true, wire.LeaderEpoch(0)}
+		if level == versionComparisons {
+			want = []any{unverified, mirror.Mark{At: c.env.Now, End: 150}, false, wire.LeaderEpoch(2005)}
+		}
+		p := c.state("t").Partitions[0]
+		c.equal("unverified, inherited, overdue, copied below", []any{p.Unverified, p.Inherited, p.Overdue, p.CopiedBelow}, want)
+	}
+}

@@ -133,7 +133,7 @@ func (s *mirrorSync) mayTakeOver(t *topic, source *SourceTopic) error {
 	switch {
 	case t.mirror.ReadOnly():
 		why = "mirror " + t.mirror.MirrorName + " has a topic with this name: exclude it from one of the mirrors"
-	case t.id != source.ID:
+	case t.id != source.ID && (t.mirror == nil || t.mirror.SourceID != source.ID):
 		why = "this cluster has another topic with this name: delete that topic, or exclude it from the mirror"
 	case !s.mirror.Reverse:
 		why = "this cluster has the same topic, and clients can write it: give --reverse to make it follow the source"
@@ -208,11 +208,7 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		step := mirror.RaisedEpoch(p.leaderEpoch, source.Partitions[number].LeaderEpoch) - p.leaderEpoch
 		switch {
 		case takeOver:
-			state, before := s.state(t), t.mirror.Partition(number)
-			state.Partitions = append(state.Partitions, mirror.Partition{
-				RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset, Replaced: before.Replaced,
-				Began: inMillis(s.env.Now), OwnBelow: s.raise(p, max(step, 1)), Overdue: true, // this cluster may have been down for any time
-			})
+			s.takeOver(t, number, s.raise(p, max(step, 1)), set)
 		case s.becomesOverdue(t, number, set):
 			s.state(t).Partitions[number].Overdue = true
 			s.raise(p, max(step, 1))
@@ -224,6 +220,21 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 	return nil
 }
 
+// takeOver adds the state of a partition that keeps its log, and follows the source from a leader epoch on.
+func (s *mirrorSync) takeOver(t *topic, partition int32, epoch wire.LeaderEpoch, set []Setting) {
+	state, before := s.state(t), t.mirror.Partition(partition)
+	next := mirror.Partition{
+		RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset, Replaced: before.Replaced, Unverified: before.Unverified,
+		Began: inMillis(s.env.Now), OwnBelow: epoch,
+	}
+	if s.img.metadataVersion() >= versionComparisons {
+		next.Inherited, next.CopiedBelow = before.LastMark(), before.AgreedBelow()
+	}
+	// Without a mark, this cluster may have been down for any time.
+	next.Overdue = next.Inherited.At.IsZero() || s.becomesOverdue(t, partition, set)
+	state.Partitions = append(state.Partitions, next)
+}
+
 // becomesOverdue reports whether delete.retention.ms changes while a partition is behind for longer than the old value.
 func (s *mirrorSync) becomesOverdue(t *topic, partition int32, set []Setting) bool {
 	const key = "delete.retention.ms"
@@ -231,7 +242,8 @@ func (s *mirrorSync) becomesOverdue(t *topic, partition int32, set []Setting) bo
 		return false
 	}
 	millis, _ := strconv.ParseInt(topicValue(key, t.configs, s.creation.sources()).text(), 10, 64)
-	return t.mirror.Partitions[partition].Behind(s.env.Now) >= durationOrMax(millis)
+	state := t.mirror.Partition(partition)
+	return state.Behind(s.env.Now) >= durationOrMax(millis)
 }
 
 // addPartitions lets new partitions begin at the source's log start, and above its leader epoch.

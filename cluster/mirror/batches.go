@@ -59,12 +59,3 @@ func (r *run) check(h *record.Header, batch []byte, end wire.Offset) error {
 	}
 	return nil
 }
-
-// sameBatch reports whether two headers belong to the same batch. If compaction has rewritten either one, it compares
-// only the fields that stay.
-func sameBatch(a, b *record.Header) bool {
-	rewritten := func(h *record.Header) bool { return h.Count <= h.LastOffsetDelta || h.HasDeleteHorizon() }
-	sameOffsets := a.BaseOffset == b.BaseOffset && a.LastOffsetDelta == b.LastOffsetDelta
-	sameProducer := a.Producer == b.Producer && a.ProducerEpoch == b.ProducerEpoch && a.BaseSequence == b.BaseSequence
-	return sameOffsets && sameProducer && (a.CRC == b.CRC || rewritten(a) || rewritten(b))
-}

@@ -24,6 +24,9 @@ type Step int8
 const (
 	Locating  Step = iota // the source's leader, for Locate
 	Comparing             // the answer to Fetch, which asks for the last local batch
+	Reading               // local batches, for Read
+	Searching             // the answer to Fetch, which asks for the same offsets
+	Tracing               // the local transactions, for Traced
 	Copying               // the answer to Fetch, which asks for the next batches
 	Bounding              // the source's offsets, for Bounded
 	Ended                 // nothing: the cursor has asked for a stop or a restart
@@ -36,6 +39,8 @@ type Cursor struct {
 	place Place
 	log   Log // as it will be after all appends
 	step  Step
+
+	search *search // in the steps Reading, Searching and Tracing
 
 	lastEpoch wire.LeaderEpoch // source's leader epoch of the last batch, or NoEpoch
 	noEpochs  bool             // the source may not know that epoch
@@ -55,6 +60,8 @@ type Effects struct {
 	Stop    Stop        // to store in the metadata, unless it is zero
 	Restart wire.Offset // where the controller has to restart the partition, unless it is 0
 	Problem error       // to show; the next step waits a moment
+
+	Unverified wire.OffsetRange // to log, unless it is empty; see Cursor.Unverified
 }
 
 const (
@@ -67,10 +74,11 @@ const (
 
 // NewCursor returns the cursor for a partition whose replica has begun to lead. The place needs no leader.
 func NewCursor(place Place, state Partition, log Log) *Cursor {
-	c := &Cursor{state: state, place: place, sourceEnd: wire.NoOffset, began: state.Began}
+	c := &Cursor{state: state, place: place, sourceEnd: wire.NoOffset, began: state.Inherited.since(state.Began)}
 	if log.End >= state.CaughtUp.End { // an unclean election may have shortened the log
 		c.lag.reached = state.CaughtUp
 	}
+	c.state.Overdue = state.Overdue || log.End < state.Inherited.End
 	c.Rewind(log)
 	return c
 }
@@ -78,18 +86,9 @@ func NewCursor(place Place, state Partition, log Log) *Cursor {
 // Rewind makes the cursor continue at the real end of the log. No append and no request may be on its way.
 func (c *Cursor) Rewind(log Log) {
 	c.log, c.step, c.lastEpoch, c.compared = log, Locating, wire.NoEpoch, wire.NoEpoch
-	if c.ownRecords() {
-		// The source was promoted from a copy of this log. It answers that this epoch ends at its promotion offset.
-		c.lastEpoch = log.Last.LeaderEpoch
-	}
 	if c.state.Stop.Why != "" {
 		c.step = Ended
 	}
-}
-
-// ownRecords reports whether the log ends with a batch that it had before a reverse mirror took it over.
-func (c *Cursor) ownRecords() bool {
-	return c.log.Last != nil && c.log.Last.LeaderEpoch < c.state.OwnBelow
 }
 
 // Step returns what the cursor needs next.
@@ -119,22 +118,24 @@ func (c *Cursor) Locate(s *Survey) Effects {
 	return Effects{}
 }
 
-// Fetch returns the next request in the steps Comparing and Copying.
+// Fetch returns the next request in the steps Comparing, Searching and Copying.
 func (c *Cursor) Fetch() Fetch {
-	f := Fetch{Place: c.place, Offset: c.log.End, LastEpoch: c.lastEpoch, MaxBytes: PartitionBytes}
-	if c.step == Comparing {
-		f.Offset, f.MaxBytes = c.log.End-1, int32(c.log.Last.Size())
+	switch c.step {
+	case Comparing:
+		return Fetch{Place: c.place, Offset: c.log.End - 1, LastEpoch: c.epochToAsk(), MaxBytes: int32(c.log.Last.Size())}
+	case Searching:
+		return Fetch{Place: c.place, Offset: c.search.next, LastEpoch: wire.NoEpoch, MaxBytes: int32(max(SearchBytes, c.search.local[0].Size()))}
+	default:
+		return Fetch{Place: c.place, Offset: c.log.End, LastEpoch: c.epochToAsk(), MaxBytes: PartitionBytes}
 	}
-	if c.noEpochs {
-		f.LastEpoch = wire.NoEpoch
-	}
-	return f
 }
 
 // Fetched handles the answer to a Fetch that was sent at the given time. deleteRetention is the topic's
 // delete.retention.ms.
 func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.Duration) Effects {
 	switch {
+	case c.step == Searching:
+		return c.searched(a)
 	case errors.Is(a.Err, wire.OffsetOutOfRange):
 		c.step = Bounding
 		return Effects{}
@@ -142,12 +143,16 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 		c.step = Locating
 		return Effects{Problem: a.Err}
 	case a.Diverging != nil:
-		return c.differs(min(a.Diverging.EndOffset, c.log.End-1))
+		return c.diverges(a)
 	case a.End < c.log.End:
 		c.step = Bounding
 		return Effects{}
 	case c.step == Comparing:
-		return c.compare(a)
+		return c.compareLast(a)
+	case c.log.Last == nil:
+		if effects, ok := c.compareEmpty(a.Start); !ok {
+			return effects
+		}
 	}
 	c.compared, c.shortAt, c.sourceStart, c.sourceEnd = c.place.Leader.LeaderEpoch, time.Time{}, a.Start, a.End
 	c.lag.observe(Mark{At: sent, End: a.End})
@@ -156,41 +161,6 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 	}
 	margin := min(deleteRetention/2, time.Minute) // the last mark may come from a leader that was already replaced
 	return c.copy(a.Batches, c.state.Overdue || now.Sub(c.lag.reached.since(c.began)) >= deleteRetention-margin)
-}
-
-// compare looks for the last local batch in an answer.
-func (c *Cursor) compare(a *Fetched) Effects {
-	for rest := a.Batches; len(rest) > 0; {
-		h, _, after, err := record.Next(rest)
-		switch {
-		case err != nil && !errors.Is(err, record.ErrTruncated):
-			return c.unreadable(err)
-		case len(rest) < record.HeaderBytes, err != nil && h.NextOffset() < c.log.End:
-			return Effects{} // other partitions have filled the answer
-		case h.NextOffset() < c.log.End:
-			rest = after
-			continue
-		case h.BaseOffset >= c.log.End:
-			return c.lastIsGone()
-		case !sameBatch(&h, c.log.Last):
-			return c.differs(c.log.Last.BaseOffset)
-		case c.lastEpoch == wire.NoEpoch && !c.ownRecords(): // a known epoch also tells rewritten batches apart
-			c.lastEpoch = h.LeaderEpoch
-		}
-		c.step = Copying
-		break
-	}
-	return Effects{}
-}
-
-// lastIsGone continues after the source has compacted or deleted the last local batch. Only the source can still notice
-// a difference, by the leader epoch in the next fetch.
-func (c *Cursor) lastIsGone() Effects {
-	if !c.shortAt.IsZero() {
-		return c.differs(c.sourceEnd)
-	}
-	c.step = Copying
-	return Effects{}
 }
 
 // copy returns the append for an answer. If the mirror is late, the source may have removed deletions that it has not seen.
@@ -205,7 +175,7 @@ func (c *Cursor) copy(answer []byte, late bool) Effects {
 	case len(r.batches) == 0:
 		return Effects{}
 	case c.log.Last != nil && r.first < c.log.End:
-		return c.differs(r.first)
+		return c.differs(c.sourceStart, r.first)
 	case c.log.Last != nil && r.thinned && late:
 		return c.stop(false, "the mirror may have been behind for longer than delete.retention.ms, so the source may have removed tombstones "+
 			"or transaction markers after offset %d: copy the partition again with \"troupe mirror restart\", "+
@@ -229,31 +199,24 @@ func (c *Cursor) Bounded(b Bounds, now time.Time) Effects {
 			c.shortAt = now
 		}
 		if now.Sub(c.shortAt) >= shortPatience {
-			return c.differs(b.End)
+			return c.differs(b.Start, b.End)
 		}
 		return Effects{Problem: fmt.Errorf("the source ends at offset %d, and this cluster at %d", b.End, c.log.End)}
 	case b.Start == c.log.End, b.Start > c.log.End && !c.shortAt.IsZero():
 		c.lastEpoch = wire.NoEpoch
-		return c.lastIsGone()
-	case b.Start > c.log.End && c.ownRecords():
-		return c.stop(true, "the source begins at offset %d, so the records here cannot be compared with it: "+
-			"save what you need, then delete them with \"troupe mirror restart\"", b.Start)
+		return c.lastIsGone(b.Start)
+	case b.Start > c.log.End && c.takenOver() && c.log.Last != nil:
+		return c.stopToSave(incomparable, wire.OffsetRange{Start: c.log.Start, End: c.log.End}, "")
 	case b.Start > c.log.End: // a mere gap could hide the marker of an open transaction
 		c.step = Ended
 		return Effects{Restart: b.Start}
 	}
 	c.noEpochs = !c.noEpochs // Kafka also answers OFFSET_OUT_OF_RANGE for an epoch that it does not know
-	return Effects{Problem: fmt.Errorf("the source has not served offset %d yet", c.log.End)}
+	return Effects{Problem: errNotServed(c.log.End)}
 }
 
-func (c *Cursor) differs(at wire.Offset) Effects {
-	cause, groups := "the source has lost records", "; then reset the groups that have read them here"
-	if c.ownRecords() {
-		cause, groups = "this cluster has records that were not copied before the failover", ""
-	}
-	return c.stop(true, "%s, at least the offsets %d to %d: keep them with \"troupe mirror promote NAME TOPIC --force\", "+
-		"or save them and copy the partition again with \"troupe mirror restart\"%s",
-		cause, max(at, 0), c.log.End-1, groups)
+func errNotServed(offset wire.Offset) error {
+	return fmt.Errorf("the source has not served offset %d yet", offset)
 }
 
 func (c *Cursor) unreadable(err error) Effects {
@@ -284,11 +247,16 @@ func (c *Cursor) Committed(highWatermark wire.Offset) (start wire.Offset) {
 	if c.lag.advance(highWatermark) {
 		c.state.Overdue = false
 	}
-	return min(c.sourceStart, highWatermark)
+	start = min(c.sourceStart, highWatermark)
+	c.log.Start = max(c.log.Start, start)
+	return start
 }
 
 // Describe sets what the cursor knows of the source in a report.
 func (c *Cursor) Describe(p *wire.PulledPartition, now time.Time) {
-	p.SourceEnd, p.Compared = c.sourceEnd, c.compared
+	p.SourceEnd, p.Compared, p.Unverified = c.sourceEnd, c.compared, c.state.Unverified
+	if c.state.OwnBelow > 0 && c.compared != wire.NoEpoch { // this cluster may have deleted records while it could write the topic
+		p.Unverified = p.Unverified.Cover(c.missing(c.sourceStart))
+	}
 	p.Behind, p.FirstCopy = max(now.Sub(c.lag.reached.since(c.began)), 0), c.lag.reached.At.IsZero()
 }

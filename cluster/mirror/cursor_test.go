@@ -48,7 +48,7 @@ func answer(batches ...[]byte) Fetched { return Fetched{Batches: slices.Concat(b
 // logToTen returns a log whose last batch has the offsets 8 and 9.
 func logToTen() Log {
 	last, _ := record.ParseHeader(copied(8, "ab"))
-	return Log{LeaderEpoch: localEpoch, End: 10, Last: &last}
+	return Log{LeaderEpoch: localEpoch, Start: 4, End: 10, Last: &last}
 }
 
 func located(state Partition, log Log) *Cursor {
@@ -67,7 +67,18 @@ func copying(state Partition) *Cursor {
 
 // feed gives a cursor an answer, some time after the start. The topic keeps tombstones for an hour.
 func feed(c *Cursor, a Fetched, after time.Duration) Effects {
-	return c.Fetched(&a, start.Add(after), start.Add(after), time.Hour)
+	return searchInVain(c, c.Fetched(&a, start.Add(after), start.Add(after), time.Hour))
+}
+
+// searchInVain ends a search that has begun, without a common batch.
+func searchInVain(c *Cursor, e Effects) Effects {
+	for c.Step() == Reading {
+		e = c.Read(nil, nil)
+	}
+	if c.Step() == Tracing {
+		e = c.Traced(c.LocalOffset())
+	}
+	return e
 }
 
 func report(c *Cursor, after time.Duration) (p wire.PulledPartition) {
@@ -106,7 +117,7 @@ func TestCursorComparesLastBatchBeforeItCopies(t *testing.T) {
 		"removed by compaction":  {answer(batch(12, "c")), Copying, ""},
 		"no batch":               {answer(), Comparing, ""},
 		"part of a header":       {answer(batch(8, "ab")[:20]), Comparing, ""},
-		"other records":          {answer(batch(8, "ax")), Ended, "lost records, at least the offsets 8 to 9"},
+		"other records":          {answer(batch(8, "ax")), Ended, "lost records, within the offsets 4 to 9"},
 		"other offsets":          {answer(emptied(batch(8, "abc"))), Ended, "lost records"},
 		"other producer":         {answer(emptied(otherProducer)), Ended, "lost records"},
 		"epoch ends earlier":     {Fetched{Diverging: &wire.EpochEnd{EndOffset: 4}}, Ended, "offsets 4 to 9"},
@@ -163,6 +174,8 @@ func TestLateCursorStopsOnlyIfCompactionHasRemovedRecords(t *testing.T) {
 		"empty log":               {located(Partition{}, Log{}), batch(11, "c"), false},
 		"caught up meanwhile":     {caughtUp(10), batch(11, "c"), false},
 		"overdue":                 {copying(Partition{CaughtUp: Mark{start.Add(time.Hour), 10}, Overdue: true}), batch(11, "c"), true},
+		"after a short drill":     {copying(Partition{Inherited: Mark{start.Add(time.Hour), 10}}), batch(11, "c"), false},
+		"shortened in the drill":  {copying(Partition{Inherited: Mark{start.Add(time.Hour), 11}}), batch(11, "c"), true},
 		"within the margin":       {copying(Partition{CaughtUp: Mark{start.Add(time.Minute), 10}}), batch(11, "c"), true},
 		"log is behind that mark": {caughtUp(11), batch(11, "c"), true},
 	} {
@@ -184,7 +197,7 @@ func TestCursorRestartsOnlyIfRetentionHasPassedIt(t *testing.T) {
 		"start has passed":   {Bounds{Start: 11, End: 20}, Ended, 11},
 	} {
 		c := copying(Partition{})
-		e := c.Bounded(tc.bounds, start)
+		e := searchInVain(c, c.Bounded(tc.bounds, start))
 		equal(t, name+": step, restart, stop", []any{c.Step(), e.Restart, e.Stop}, []any{tc.step, tc.restart, Stop{}})
 	}
 }
@@ -195,7 +208,9 @@ func TestEmptyLogBeginsAfterGapThatNoSegmentCanSpan(t *testing.T) {
 
 func TestCursorStopsIfSourceStaysShorter(t *testing.T) {
 	c := copying(Partition{})
-	short := func(after time.Duration) string { return c.Bounded(Bounds{End: 7}, start.Add(after)).Stop.Why }
+	short := func(after time.Duration) string {
+		return searchInVain(c, c.Bounded(Bounds{End: 7}, start.Add(after))).Stop.Why
+	}
 	says(t, "stop at first", short(0), "")
 	c.Locate(newScene().survey)
 	feed(c, answer(batch(8, "ab")), 0)
@@ -205,7 +220,7 @@ func TestCursorStopsIfSourceStaysShorter(t *testing.T) {
 		says(t, "stop within the patience", short(after), "")
 	}
 	equal(t, "compared epoch", report(c, 0).Compared, wire.NoEpoch)
-	says(t, "stop", short(time.Minute+shortPatience), "offsets 7 to 9")
+	says(t, "stop", short(time.Minute+shortPatience), "offsets 4 to 9")
 }
 
 func TestShortLogOfReplacedLeaderDoesNotStopCursor(t *testing.T) {
@@ -224,14 +239,6 @@ func TestComparisonKeepsKnownEpochOfLastBatch(t *testing.T) {
 	c.Locate(newScene().survey)
 	feed(c, answer(other), 0)
 	equal(t, "epoch in the next fetch", c.Fetch().LastEpoch, sourceEpoch)
-}
-
-func TestReverseCursorNeverDiscardsOwnRecords(t *testing.T) {
-	own := Partition{OwnBelow: localEpoch + 1}
-	c := copying(own)
-	equal(t, "epoch in the fetch", c.Fetch().LastEpoch, localEpoch)
-	says(t, "stop", feed(c, Fetched{Diverging: &wire.EpochEnd{EndOffset: 6}}, 0).Stop.Why, "before the failover, at least the offsets 6 to 9")
-	says(t, "stop after retention", copying(own).Bounded(Bounds{Start: 11, End: 20}, start).Stop.Why, "cannot be compared")
 }
 
 func TestRewoundCursorComparesAgain(t *testing.T) {

@@ -4,6 +4,7 @@
 //	source --Fetch--> puller of the leader's broker --> replica actor --> followers         cursor.go, batches.go, lag.go
 //	source --Survey, offsets--> steward on the controller's broker --> controller, groups   round.go, promotion.go
 //
+//	compare.go     how a cursor compares its log with the source; search.go finds the last batch that both have
 //	mirror.go      a mirror, and what it selects
 //	topic.go       the state of a mirrored topic, and what its replicas do differently
 //	offsets.go     where a group continues with an offset from before the promotion
@@ -16,6 +17,7 @@
 //   - Each batch of a mirrored partition is the source's batch at that offset, except for the leader epoch.
 //   - No record between the start and the end is missing, unless the source's compaction has removed it. A partition
 //     that could keep a deleted value, or that has records which the source lacks, stops.
+//   - Offsets that cannot be compared never count as equal: the partition stops, or its status names them.
 //   - No copied offset of a group is ahead of its records, and none replaces an offset that was committed here.
 //   - A group that continues at its offset repeats records at worst.
 //   - A planned promotion loses nothing. A forced one needs nothing from the source.

@@ -51,7 +51,7 @@ func (m Mark) since(began time.Time) time.Time {
 
 // Behind returns the time since the partition has caught up according to the metadata, or since its first copy began.
 func (p *Partition) Behind(now time.Time) time.Duration {
-	return max(now.Sub(p.CaughtUp.since(p.Began)), 0)
+	return max(now.Sub(p.CaughtUp.since(p.Inherited.since(p.Began))), 0)
 }
 
 // Describe returns what the metadata alone says about a partition.
@@ -59,6 +59,7 @@ func (p *Partition) Describe(now time.Time) wire.MirroredPartition {
 	return wire.MirroredPartition{
 		Start: wire.NoOffset, End: wire.NoOffset, SourceEnd: wire.NoOffset,
 		Behind: p.Behind(now), FirstCopy: p.CaughtUp.At.IsZero(),
-		Skipped: p.Skipped, Problem: p.Stop.Why, Stopped: p.Stop.Why != "", Restartable: p.Stop.Why != "",
+		Skipped: p.Skipped, Unverified: p.Unverified,
+		Problem: p.Stop.Why, Stopped: p.Stop.Why != "", Restartable: p.Stop.Why != "",
 	}
 }

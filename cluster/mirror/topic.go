@@ -30,14 +30,40 @@ type Partition struct {
 	Skipped       int64     // offsets that the source has deleted before they were copied
 
 	OwnBelow      wire.LeaderEpoch // batches of lower epochs were not copied by this mirror, which is a reverse one
+	CopiedBelow   wire.LeaderEpoch // batches of lower epochs agreed with the source of the mirror before that one
 	PromotedEpoch wire.LeaderEpoch // begins at the promotion offset; 0 before the promotion
 	CaughtUp      Mark             // noted from time to time, and at a planned promotion
+	Inherited     Mark             // of the mirror before a reverse one, as in a drill; or zero
 	Stop          Stop
+	Unverified    wire.OffsetRange // offsets that the copy has passed, although they could not be compared
 	Replaced      Replacement
 
 	// Overdue means that the source may have removed deletions which are not copied, whatever delete.retention.ms is by
 	// now. It ends when the partition has caught up.
 	Overdue bool
+}
+
+// AgreedBelow returns CopiedBelow for a reverse mirror that takes the partition over.
+func (p *Partition) AgreedBelow() wire.LeaderEpoch {
+	switch {
+	case p.Stop.Differs:
+		return 0
+	case p.OwnBelow > 0 && p.CaughtUp.At.IsZero(): // promoted again, perhaps before a comparison
+		return p.CopiedBelow
+	}
+	return p.PromotedEpoch
+}
+
+// LastMark returns the mark that a reverse mirror inherits from the partition, or zero. Any cluster has written the later
+// records after the time of this mark.
+func (p *Partition) LastMark() Mark {
+	switch {
+	case p.Overdue || p.Stop.Why != "":
+		return Mark{}
+	case !p.CaughtUp.At.IsZero():
+		return p.CaughtUp
+	}
+	return Mark{At: p.Inherited.since(p.Began), End: p.Inherited.End}
 }
 
 // Mark says that a log which reaches an offset has all that the source had at a time. It is zero during the first copy.

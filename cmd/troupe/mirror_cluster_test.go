@@ -90,7 +90,7 @@ func TestOldClusterReturnsAfterFailoverToStandby(t *testing.T) {
 	primary.bootstrap = "--bootstrap=" + startBroker(t, dir).ready["kafka"]
 	primary.expect(exitUsage, "", ": clicks, orders.", "", "mirror", "create", "back", standby.asSource(), "--reverse")
 	primary.must("", "mirror", "create", "back", standby.asSource(), "--reverse", "--yes")
-	primary.awaitMirror(exitFailed, "stopped orders/0: this cluster has records that were not copied before the failover, at least the offsets 2 to 2")
+	primary.awaitMirror(exitFailed, "stopped orders/0: this cluster has records that were not copied before the failover, within the offsets 2 to 2")
 	primary.expect(exitDone, "never copied\n", "", "", "consume", "orders", "--partition=0", "--offset=2", "--exit-at-end")
 	primary.expect(exitDone, "DELETE\norders 0 0 to 2\nrestarted 1 partition", "", "", "mirror", "restart", "back", "--yes")
 	primary.must("", "mirror", "promote", "back", "--timeout=1m")

@@ -81,6 +81,13 @@ type mirroredPartitionJSON struct {
 	Skipped          int64   `json:"skipped"`
 	Stopped          bool    `json:"stopped"`
 	Problem          string  `json:"problem,omitempty"`
+
+	Unverified offsetRangeJSON `json:"unverified,omitzero"`
+}
+
+type offsetRangeJSON struct {
+	Start wire.Offset `json:"start_offset"`
+	End   wire.Offset `json:"end_offset"` // exclusive
 }
 
 type mirroredGroupJSON struct {
@@ -127,6 +134,7 @@ func newMirroredTopicJSON(t *wire.MirroredTopic) mirroredTopicJSON {
 		shown.Partitions = append(shown.Partitions, mirroredPartitionJSON{
 			Partition: number, Start: int64(p.Start), End: int64(p.End), SourceEnd: int64(p.SourceEnd), BehindSeconds: p.Behind.Seconds(),
 			FirstCopy: p.FirstCopy, OpenTransactions: p.OpenTransactions, Skipped: p.Skipped, Stopped: p.Stopped, Problem: p.Problem,
+			Unverified: offsetRangeJSON(p.Unverified),
 		})
 	}
 	return shown

@@ -74,6 +74,7 @@ func mirrorTables(mirrors []client.MirrorStatus, now time.Time) (tables []table)
 				skipped := fmt.Sprintf("%s: %s, deleted by the source before the copy", t.Name, plural(n, "offset"))
 				remarks = append(remarks, []string{"skipped", skipped})
 			}
+			remarks = append(remarks, labelled("unverified", unverifiedOffsets(&t)...)...)
 		}
 		for _, g := range m.Offsets {
 			groups.rows = append(groups.rows,
@@ -85,6 +86,17 @@ func mirrorTables(mirrors []client.MirrorStatus, now time.Time) (tables []table)
 		tables = append(tables, table{rows: mirrorFacts(m, now)}, topics, groups, table{rows: remarks})
 	}
 	return tables
+}
+
+// unverifiedOffsets returns a line for each partition with offsets that could not be compared.
+func unverifiedOffsets(t *wire.MirroredTopic) (lines []string) {
+	for number, p := range t.Partitions {
+		if !p.Unverified.Empty() {
+			lines = append(lines, fmt.Sprintf("%s/%d: the %s may differ from the source: retention or compaction has removed the records to compare",
+				t.Name, number, p.Unverified))
+		}
+	}
+	return lines
 }
 
 func mirrorFacts(m *client.MirrorStatus, now time.Time) [][]string {

@@ -137,6 +137,10 @@ group d: refused
 `, "", "", "mirror", "status")
 	b.expect(exitDone, "\"lag\": 75,\n\"behind_seconds\": 90,\n\"first_copy\": true", "", "", "mirror", "status", "old", "--json")
 
+	_, b = serveMirror(t, wire.MirrorPlan{}, oldMirror(wire.MirrorFollowing, wire.MirroredPartition{Unverified: wire.OffsetRange{Start: 5, End: 9}}))
+	b.expect(exitDone, "unverified orders/0: the offsets 5 to 8 may differ", "", "", "mirror", "status")
+	b.expect(exitDone, "\"unverified\": {\n\"start_offset\": 5,\n\"end_offset\": 9", "", "", "mirror", "status", "--json")
+
 	m.Problems = []string{"no answer\n"}
 	_, b = serveMirror(t, wire.MirrorPlan{}, m)
 	b.expect(exitFailed, `problem no answer\n`, "", "", "mirror", "status")

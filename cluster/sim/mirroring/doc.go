@@ -12,7 +12,7 @@
 //
 //   - each committed batch is the source's at that offset, and follows the same batches as there
 //   - nothing between the start and the end is missing, and no record stays without its tombstone or marker
-//   - a partition stops or restarts only if the source has given a cause
+//   - a partition stops or restarts only if the source has given a cause, and a stop names all lost offsets
 //   - the last stable offset fits the log, and no client writes while a transaction of the source is open
 //   - every acknowledged batch is in the log once, also if its producer has sent it to both clusters
 //   - no consumer skips a record, or is sent back to records that it has read
@@ -24,8 +24,7 @@
 //
 // The checks allow these limits of the rules:
 //
-//   - A loss at the source can stay unnoticed if the source has also deleted or compacted the offset of the last local batch.
-//     With compaction, that also takes a new or rewound cursor (noteComparison).
+//   - The copy can go on after a loss at the source, if the cursor names the lost offsets as unverified, or the log is empty.
 //   - A replaced leader of the source hides the newest records from a round and from a promotion, while it still answers.
 //   - An offset does not wait for output in a partition that is stopped, not mirrored yet, or in its first copy. The
 //     last copy before a promotion waits only for the holding topics. While the rounds are stuck, a group's first offset

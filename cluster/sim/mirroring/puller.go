@@ -65,10 +65,25 @@ func (p *puller) step(c *mirror.Cursor) mirror.Effects {
 			b.Err = wire.RequestTimedOut
 		}
 		p.Note(p.replica.name, "gets %+v in epoch %d", b, place.Leader.LeaderEpoch)
-		p.noteComparison(p.replica, c.Fetch().Offset-1, true)
+		p.noteEmptyLog(p.replica)
 		return c.Bounded(b, p.clock())
+	case mirror.Reading, mirror.Tracing:
+		return p.searchLog(c)
 	default:
 		return p.fetchNext(c)
+	}
+}
+
+func (p *puller) searchLog(c *mirror.Cursor) mirror.Effects {
+	p.sleep(max(p.appendsEnd-p.Now(), 0) + p.delay())
+	switch r := p.replica; {
+	case p.unread:
+		return mirror.Effects{}
+	case c.Step() == mirror.Reading:
+		return c.Read(encode(r.between(c.LocalOffset(), r.end), p.profile.AnswerBytes), nil)
+	default:
+		before := r.upTo(c.LocalOffset())
+		return c.Traced(before.lastStable())
 	}
 }
 
@@ -85,9 +100,7 @@ func (p *puller) fetchNext(c *mirror.Cursor) mirror.Effects {
 		p.Note(r.name, "fetches offset %d after epoch %d in epoch %d: %d bytes, offsets from %d to %d, diverging %v, error %v",
 			f.Offset, f.LastEpoch, f.Leader.LeaderEpoch, len(a.Batches), a.Start, a.End, a.Diverging, a.Err)
 	}
-	if c.Step() == mirror.Comparing {
-		p.noteComparison(r, f.Offset, f.LastEpoch != wire.NoEpoch)
-	}
+	p.noteEmptyLog(r)
 	p.mutateAnswer(f, &a)
 	config, _ := r.broker.image.TopicConfig(r.partition.Topic)
 	if p.mutant == LateTombstoneIgnored {
@@ -105,6 +118,8 @@ func (p *puller) perform(e mirror.Effects) {
 	switch r.followStart(); {
 	case e.Problem != nil:
 		p.sleep(retryWait)
+	case !e.Unverified.Empty():
+		p.noteUnverified(r, e.Unverified)
 	case e.Restart != 0 && p.mutant == LeaderResetsAlone:
 		r.reset(e.Restart)
 		r.cursor.Rewind(r.mirrorLog())

@@ -18,7 +18,7 @@ type truth struct {
 	leaderEpoch  wire.LeaderEpoch // of the last leader that has committed
 	committed    log              // since the last restart
 	highest      wire.Offset      // highest end that was ever committed
-	unverifiable bool             // see noteComparison
+	unverifiable bool             // see noteUnverified and noteEmptyLog
 	finished     int              // number of local producers whose batches are all acknowledged
 }
 
@@ -109,18 +109,30 @@ func (w *World) checkDeletions(r *localReplica, before *log, of *write, copied [
 	}
 }
 
-// noteComparison notes a limit of the rules. If the source has lost the last local batch, only two things show that: the batch
-// that it has at this offset now, and the epoch in the fetch. Compaction and retention can remove the first. A new cursor lacks
-// the second, and retention makes it useless.
-func (w *World) noteComparison(r *localReplica, last wire.Offset, withEpoch bool) {
-	p := r.partition
-	if !p.source.lost || last < r.first || last >= p.source.end {
+// noteUnverified allows a log to differ from the source, if the cursor has named all lost batches as unverified.
+func (w *World) noteUnverified(r *localReplica, named wire.OffsetRange) {
+	w.checkNamed(r, named.Start)
+	if last := r.last(); last != nil && last.origin.lostAt != 0 {
+		r.partition.unverifiable = true
+	}
+}
+
+// noteEmptyLog allows a log to continue after a lost batch that both clusters have deleted.
+func (w *World) noteEmptyLog(r *localReplica) {
+	if last := r.last(); r.start == r.end && last != nil && last.origin.lostAt != 0 {
+		r.partition.unverifiable = true
+	}
+}
+
+// checkNamed checks that a log has no batch below an offset which the source had lost before the cursor's epoch there.
+func (w *World) checkNamed(r *localReplica, from wire.Offset) {
+	if r.partition.unverifiable || r.cursor.Place().Leader.LeaderEpoch != r.partition.source.epoch {
 		return
 	}
-	b := p.source.batches[p.source.index(last)]
-	compacted := b.BaseOffset > last || b != b.origin.first
-	if last < p.source.start || compacted && !withEpoch {
-		p.unverifiable = p.unverifiable || r.end <= last || r.last().origin.lostAt != 0
+	for _, b := range r.between(r.start, from) {
+		if b.origin.lostAt != 0 {
+			w.Violate("%s names the offsets from %d on, but the source has also lost offset %d", r.name, from, b.BaseOffset)
+		}
 	}
 }
 
@@ -134,6 +146,7 @@ func (w *World) checkInterruption(r *localReplica, e mirror.Effects) {
 	case e.Stop.Differs:
 		w.stats.StopsForLoss++
 		caused = source.lost
+		w.checkNamed(r, e.Stop.From)
 	default:
 		w.stats.StopsForDelay++
 		caused = w.profile.Compact && w.profile.DeleteRetention < time.Hour

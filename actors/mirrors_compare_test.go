@@ -1,0 +1,124 @@
+package actors
+
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/slow"
+)
+
+func (cl *cluster) compactedOrders() wire.TopicID {
+	cl.t.Helper()
+	return cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0")
+}
+
+// copyAndLeave mirrors the topic "orders" up to an offset, promotes it, and deletes the mirror.
+func (cl *cluster) copyAndLeave(end wire.Offset, promotion wire.MirrorAction) {
+	cl.t.Helper()
+	cl.createMirror(wire.MirrorConfig{Reverse: true})
+	cl.awaitCopied(0, end)
+	cl.changeMirror(promotion)
+	cl.awaitMirror("the mirror is promoted", func(s *wire.MirrorStatus) bool { return s.Finished })
+	cl.changeMirror(wire.MirrorDelete)
+}
+
+func TestWayBackToEmptiedPartitionStopsUntilItsRestart(t *testing.T) {
+	withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
+		orders := old.smallTopic(1)
+		old.putAll(orders, "a")
+		cl.copyAndLeave(1, wire.MirrorForce)
+		old.putAll(orders, "uncopied")
+		old.deleteBelow(orders, 2)
+		cl.putAll(orders, "b c")
+		old.createMirror(wire.MirrorConfig{Reverse: true})
+		old.awaitStopped("cannot be compared")
+		old.changeMirror(wire.MirrorRestart)
+		old.awaitCopied(0, 3)
+		old.expectVisible("orders", "0[ 0:a 1:b 2:c ]3")
+	})
+}
+
+func TestOffsetsToSaveIncludeTransactionThatFailoverHasAborted(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders, p := old.smallTopic(1), newTxnClient(t, "a", wire.TransactionV2, old.any)
+		old.putAll(orders, "a")
+		old.putIn(p, orders, "torn")
+		old.putAll(orders, "b")
+		cl.copyAndLeave(3, wire.MirrorForce)
+		p.end(true)
+		old.expectVisible("orders", "0[ 0:a 1:torn 2:b ]4")
+		old.createMirror(wire.MirrorConfig{Reverse: true})
+		old.awaitStopped("offsets 1 to 3")
+	})
+}
+
+func TestLossBehindCompactionStopsPartitionOrStaysUnverified(t *testing.T) {
+	slow.Test(t)
+	for _, survivor := range []string{"rare", "filler"} {
+		withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
+			orders := old.compactedOrders()
+			old.putAll(orders, "a")
+			older := old.copyOfDisk(1)
+			old.putAll(orders, "b c")
+			cl.createMirror(wire.MirrorConfig{})
+			cl.awaitCopied(0, 3)
+			cl.kill(1)
+			old.kill(1)
+			old.disks[1] = older
+			old.start(1)
+			old.putAll(orders, survivor+" filler")
+			old.compactForMinutes(orders)
+			cl.start(1)
+			if survivor == "rare" {
+				cl.awaitStopped("lost records, within the offsets 1 to 2")
+				return
+			}
+			cl.awaitCopied(0, 7)
+			cl.kill(1)
+			cl.start(1)
+			cl.awaitCopied(0, 7)
+			cl.awaitOrders("the lost offsets are unverified", func(p *wire.MirroredPartition) bool {
+				return p.Unverified == wire.OffsetRange{Start: 1, End: 3}
+			})
+		})
+	}
+}
+
+func TestCompactedPartitionContinuesAfterEachDrillWithoutWrites(t *testing.T) {
+	slow.Test(t)
+	withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
+		orders := old.compactedOrders()
+		old.putAll(orders, "a filler")
+		cl.copyAndLeave(2, wire.MirrorForce)
+		old.compactForMinutes(orders)
+		cl.copyAndLeave(6, wire.MirrorPromote)
+		old.compactForMinutes(orders)
+		cl.copyAndLeave(10, wire.MirrorForce)
+		old.copyAndLeave(10, wire.MirrorPromote)
+		cl.copyAndLeave(10, wire.MirrorForce)
+
+		cl.putAll(orders, "trial")
+		old.compactForMinutes(orders)
+		cl.createMirror(wire.MirrorConfig{Reverse: true})
+		cl.awaitStopped(" to 10: keep them")
+	})
+}
+
+func TestSecondMirrorTakesBackTopicOfPartialDrillEvenWithAnotherID(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders := old.smallTopic(1)
+		old.putAll(orders, "a")
+		cl.createMirror(wire.MirrorConfig{})
+		cl.any().DeleteTopics(t.Context(), []wire.TopicRef{{ID: orders}})
+		cl.awaitCopied(0, 1)
+		cl.changeMirror(wire.MirrorForce, "orders")
+		old.putAll(orders, "b")
+		second := wire.MirrorConfig{Name: "second", Source: []string{"source:9092"}, Topics: []string{"orders"}, Reverse: true}
+		if _, err := cl.any().CreateMirror(t.Context(), wire.CreateMirror{MirrorConfig: second}); err != nil {
+			t.Fatal(err)
+		}
+		local, _ := cl.any().View().Topic("orders")
+		cl.reaches(local.ID, 1, 0, 2)
+		cl.expectVisible("orders", "0[ 0:a 1:b ]2")
+	})
+}
