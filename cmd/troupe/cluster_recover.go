@@ -253,7 +253,7 @@ func printRecovery(out io.Writer, shown *recoveryJSON) error {
 		facts = append(facts, []string{"interrupted", "an earlier recovery did not finish; without --dry-run, recover continues it"})
 	}
 	for _, topic := range slices.Sorted(maps.Keys(shown.LeftBehind)) {
-		facts = append(facts, []string{"left behind", fmt.Sprintf("the history of %s in tiered storage (%s); the new cluster gets only the records on the disks",
+		facts = append(facts, []string{"left behind", fmt.Sprintf("the history of %s in tiered storage (%s); only the records on the disks come along",
 			topic, amount.Size(shown.LeftBehind[topic]))})
 	}
 	var rows [][]string
