@@ -256,18 +256,21 @@ func (b *Broker) warnings() []string {
 	if loss := b.lossWarning.Load(); loss != nil {
 		warnings = append(warnings, *loss)
 	}
-	if stall := b.tierWarning.Load(); stall != nil && *stall != "" {
-		warnings = append(warnings, *stall)
+	for _, stored := range []*string{b.tierWarning.Load(), b.holdWarning.Load()} {
+		if stored != nil && *stored != "" {
+			warnings = append(warnings, *stored)
+		}
 	}
 	return warnings
 }
 
-// watchUploads renews the warning about stalled uploads until the broker stops. A heartbeat must not wait for the disk,
-// so it takes the stored warning.
-func (b *Broker) watchUploads() {
+// renewWarnings renews the warnings about uploads and holds until the broker stops. A heartbeat must not wait for the disk,
+// so it takes the stored warnings.
+func (b *Broker) renewWarnings() {
 	b.sys.Every(wire.SampleTime, func() {
-		warning := b.tiers.Warning()
-		b.tierWarning.Store(&warning)
+		tiers, hold := b.tiers.Warning(), b.backups.HoldWarning()
+		b.tierWarning.Store(&tiers)
+		b.holdWarning.Store(&hold)
 	})
 }
 

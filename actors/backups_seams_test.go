@@ -82,23 +82,6 @@ func TestBackupFailsWhileTopicInUseIsPartlyRestored(t *testing.T) {
 	})
 }
 
-func TestRestoreOfOldBackupWarnsOfRetention(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		cl.put(cl.smallTopic(1), "a", someValue)
-		cl.commitAt("readers", "orders", 1)
-		cl.backUp()
-		cl.end()
-		time.Sleep(8 * 24 * time.Hour)
-		drill := startBackedUp(t, "drill", 1, store)
-		defer drill.end()
-		if notes := drill.restore(wire.RestoreBackup{}); len(notes) != 2 || !strings.Contains(notes[0], "records of orders") || !strings.Contains(notes[1], "offsets") {
-			t.Errorf("notes = %q, want one about the records and one about the offsets", notes)
-		}
-	})
-}
-
 func TestMergedPiecesKeepTombstoneOfEarlierPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())

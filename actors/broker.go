@@ -64,7 +64,8 @@ type Broker struct {
 	quorum           atomic.Pointer[wire.Quorum]
 	uncleanElections atomic.Int64           // in the cluster, since this process has started
 	lossWarning      atomic.Pointer[string] // see replica.HostConfig
-	tierWarning      atomic.Pointer[string] // see watchUploads
+	tierWarning      atomic.Pointer[string] // see renewWarnings
+	holdWarning      atomic.Pointer[string] // likewise
 	ignoredKeys      wire.LogLimit          // limits the log lines about keys without effect
 	// Broker.reports has the last report of each broker. This broker receives reports only while it is the controller.
 	reports atomic.Pointer[map[wire.BrokerID]controller.Report]
@@ -183,7 +184,7 @@ func Start(ctx context.Context, cfg Config, deps Dependencies) (*Broker, error) 
 	b.membership.SendHeartbeat()
 	b.sys.Go(b.partitions.CleanUp)
 	b.sys.Go(b.observer.Sample)
-	b.sys.Go(b.watchUploads)
+	b.sys.Go(b.renewWarnings)
 	return b, nil
 }
 

@@ -222,7 +222,7 @@ func (l *Log) overdue(s source, cfg *LogConfig, now time.Time) (bool, error) {
 // tombstonesDue returns whether all tombstones and transaction markers from the last compaction have expired. A compaction
 // keeps them until delete.retention.ms has passed, and while a follower needs them.
 func (l *Log) tombstonesDue(now time.Time) bool {
-	if l.keepFrom.Load() < l.held.Load() {
+	if l.keptFrom() < wire.Offset(l.held.Load()) {
 		return false
 	}
 	horizon := l.horizon.Load()

@@ -161,7 +161,7 @@ func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) err
 	c := &compaction{
 		log: l, cfg: *l.config.Load(), now: now, spend: spend, cleaned: l.CleanedOffset(), limit: limit, generation: generation,
 		last: l.lastBatchesBelow(limit), epochs: map[wire.Offset]bool{}, horizon: record.NoTimestamp, removedMarker: wire.NoOffset,
-		keepFrom: wire.Offset(l.keepFrom.Load()),
+		keepFrom: l.keptFrom(),
 	}
 	for _, e := range l.Epochs() {
 		c.epochs[e.StartOffset] = true

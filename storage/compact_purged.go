@@ -102,6 +102,14 @@ func (l *Log) KeepDeletions(from wire.Offset) (purged wire.Offset) {
 	return wire.Offset(l.purged.Load())
 }
 
+// keptFrom returns the first offset whose tombstone or marker must not expire.
+func (l *Log) keptFrom() wire.Offset {
+	if l.config.Load().KeepDeletions {
+		return 0
+	}
+	return wire.Offset(l.keepFrom.Load())
+}
+
 // removesDeletion returns whether compaction may remove an expired tombstone or marker, and records the answer.
 func (c *compaction) removesDeletion(offset wire.Offset) bool {
 	if offset >= c.keepFrom {

@@ -24,6 +24,7 @@ type LogConfig struct {
 	MaxCompactionLag time.Duration // max.compaction.lag.ms
 	DeleteRetention  time.Duration // delete.retention.ms
 	MinDirtyRatio    float64       // min.cleanable.dirty.ratio
+	KeepDeletions    bool          // no tombstone and no transaction marker expires
 
 	// Tiered means that retention removes segments, also without Delete, but only below TierEnd.
 	Tiered  bool

@@ -34,6 +34,19 @@ func (l *Log) AdvanceStart(to wire.Offset) error {
 	return l.dropBelowStart()
 }
 
+// FreeBelow is like AdvanceStart, but returns only when the disk has the space again. It begins a new segment first, so
+// that the active one can go too. Only the appender may call it.
+func (l *Log) FreeBelow(offset wire.Offset) error {
+	if end := l.EndOffset(); l.activeSegment().base < min(offset, end) {
+		if err := l.roll(end); err != nil {
+			return l.writeError("roll", end, err)
+		}
+	}
+	err := l.AdvanceStart(offset)
+	l.dir.keeper.tick()
+	return err
+}
+
 // dropBelowStart removes the segments whose records all lie below the log start.
 func (l *Log) dropBelowStart() error {
 	l.reshaping.Lock()

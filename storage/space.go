@@ -8,6 +8,9 @@ import "github.com/troupe-mq/troupe/wire"
 // smaller limit, appends would resume and stop again whenever a small file is deleted.
 const resumeBytes = 1 << 20
 
+// ReserveBytes returns the free space below which the directory refuses appends.
+func (d *Dir) ReserveBytes() int64 { return d.cfg.ReserveBytes }
+
 // checkSpace refuses appends if less than DirConfig.ReserveBytes is free. It returns true if the directory is marked as full,
 // and has enough free space again. That is slightly more than ReserveBytes, so that the state does not change too often.
 func (d *Dir) checkSpace() (mayResume bool) {

@@ -18,7 +18,7 @@ import (
 )
 
 // director is the actor that decides which jobs run. Each broker has one, but it has work only while its broker is the
-// controller. It has two lanes, each with at most one job: one for backups and tidying, and one for the restore. A job runs on a
+// controller. It has three lanes, each with at most one job: for backups and tidying, the restore, and the end of holds. A job runs on a
 // goroutine of its own, and ends when its context does.
 type director struct {
 	*Backups
@@ -27,6 +27,7 @@ type director struct {
 	alarm    system.Alarm
 	backing  lane
 	restore  lane
+	release  lane
 	tidiedAt time.Time // zero while this broker is not the controller
 
 	// expiring has the expired backups that another cluster with the same id may need. A job of the lane "backing" owns it.
@@ -81,6 +82,7 @@ func (d *director) plan() {
 	if !directs(image, d.Sys.Incarnation) || d.ctx.Err() != nil {
 		d.backing.stop()
 		d.restore.stop()
+		d.release.stop()
 		d.alarm.Stop()
 		d.tidiedAt = time.Time{}
 		return
@@ -88,6 +90,7 @@ func (d *director) plan() {
 	if restore := image.Restore(); restore.Runs() && d.restore.cancel == nil {
 		d.start(&d.restore, func(ctx context.Context) { d.runRestore(ctx, &restore) })
 	}
+	d.planRelease(image, now)
 	if d.tidiedAt.IsZero() {
 		d.tidiedAt = now
 	}
@@ -133,7 +136,7 @@ func (d *director) planBackup(image *metadata.Local, now time.Time) {
 // isScheduled reports whether the schedule may begin a backup. A new cluster without topics makes none: it may have been started with
 // the settings of a lost cluster, and its backup would be the newest one there.
 func isScheduled(image *metadata.Local) bool {
-	return image.MayBackUp() && (image.TopicCount() > 0 || image.Backups().Last.ID != "")
+	return image.MayBackUp() && (image.FirstUserTopic() != "" || image.Backups().Last.ID != "")
 }
 
 func (d *director) start(l *lane, job func(context.Context)) {

@@ -12,7 +12,9 @@
 //	director.go               the actor, and the schedule
 //	maker.go, maker_*.go      one backup, from the controller's side
 //	copier*.go, pacing.go     one broker's part of a backup
-//	restorer.go, filler.go    a restore, from the controller's side and from that of a replica
+//	restorer.go, filler*.go   a restore, from the controller's side and from that of a replica
+//	restore_notes.go          what the operator of a restore should know
+//	hold.go                   ends the hold after a restore, and warns of full disks
 //
 // Only goroutines of their own wait for the store: no actor does, and no slot of System.Background.
 package backup

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
+	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
@@ -67,13 +68,15 @@ func (b *Backups) Fill(r *metadata.Restore, log *replica.Filling) {
 		if err == nil || log.Context.Err() != nil || f.ledElsewhere(log.TP) {
 			return
 		}
-		problem := troubleOf(b, err)
-		f.update(func() {
-			if !all.hasTrouble {
-				b.Sys.Logger.Error("restore cannot go on", "backup", r.Backup, "err", err)
-			}
-			one.trouble, all.hasTrouble = problem, true
-		})
+		if !errors.Is(err, tier.ErrTurnLost) {
+			problem := troubleOf(b, err)
+			f.update(func() {
+				if !all.hasTrouble {
+					b.Sys.Logger.Error("restore cannot go on", "backup", r.Backup, "err", err)
+				}
+				one.trouble, all.hasTrouble = problem, true
+			})
+		}
 		select { // not System.Pause: while the broker stops, the replica must not get the log
 		case <-time.NewTimer(pause).C:
 		case <-log.Context.Done():
@@ -98,40 +101,70 @@ func (f *filler) attempt(r *metadata.Restore, all *fills, one *fill, log *replic
 	if err != nil {
 		return err
 	}
+	c := logCopy{filler: f, progress: one, log: log, from: sourceOf(r, log.TP), besideOthers: r.Topic != ""}
+	c.saved = src.logs[c.from]
+	mode, err := f.awaitTurn(ctx, log.TP, one, c.saved.Bytes())
+	if err != nil {
+		return err
+	}
 	select {
 	case f.slots <- struct{}{}:
 		defer func() { <-f.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	from := sourceOf(r, log.TP)
-	saved := src.logs[from]
-	if err := log.Begin(saved.Start); err != nil {
+	if err := log.Begin(c.saved.Start); err != nil {
 		return err
 	}
-	reader := src.readers.Get().(*archive.Reader)
-	defer src.readers.Put(reader)
-	copied, total := int64(0), saved.Bytes()
-	for _, piece := range saved.Pieces {
-		if f.ledElsewhere(log.TP) {
+	c.reader = src.readers.Get().(*archive.Reader)
+	defer src.readers.Put(c.reader)
+	if mode == metadata.FillTier {
+		err = c.copyToTier()
+	} else {
+		err = c.copy(c.saved.Bytes(), log.Append)
+	}
+	if err != nil {
+		return err
+	}
+	f.update(func() { one.copied = c.saved.Bytes() })
+	return log.Finish(src.time)
+}
+
+// logCopy is one attempt to fill a log.
+type logCopy struct {
+	*filler
+
+	progress     *fill
+	log          *replica.Filling
+	from         wire.TopicPartition // in the backup
+	saved        archive.Log
+	reader       *archive.Reader
+	besideOthers bool // the cluster serves other topics
+}
+
+// copy passes the pieces that the log lacks to write, which keeps at most diskBytes of them on the disk.
+func (c *logCopy) copy(diskBytes int64, write func(batches []byte) error) error {
+	log, copied, total := c.log, int64(0), c.saved.Bytes()
+	for _, piece := range c.saved.Pieces {
+		if c.ledElsewhere(log.TP) {
 			return errLedElsewhere
 		}
 		if piece.To > log.End() {
-			if size, free := log.Space(); r.Topic != "" && !backup.MayFill(total-copied, size, free) {
+			if size, free := log.Space(); c.besideOthers && !backup.MayFill(min(total-copied, diskBytes), size, free) {
 				return errNoRoom
 			}
-			if err := reader.Read(ctx, from, piece, log.Append); err != nil {
+			if err := c.reader.Read(log.Context, c.from, piece, write); err != nil {
 				return err
 			}
-			f.update(func() { one.trouble = nil })
+			c.update(func() { c.progress.trouble = nil })
 		}
 		copied += piece.Bytes
-		f.update(func() { one.copied = copied })
+		c.update(func() { c.progress.copied = copied })
 	}
-	if log.End() < saved.End {
-		return fmt.Errorf("the records of partition %v end at offset %d instead of %d: %w", from, log.End(), saved.End, archive.ErrDamaged)
+	if log.End() < c.saved.End {
+		return fmt.Errorf("the records of partition %v end at offset %d instead of %d: %w", c.from, log.End(), c.saved.End, archive.ErrDamaged)
 	}
-	return log.Finish(src.time)
+	return nil
 }
 
 // sourceOf returns the partition in the backup from which a partition is restored.

@@ -7,16 +7,12 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/troupe-mq/troupe/cluster/backup"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/amount"
 )
 
 // Restore begins a restore. First it checks all that can be checked without reading the records, so that most mistakes leave
@@ -40,7 +36,8 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 		return wire.BegunRestore{}, refusal(err)
 	}
 	if last := image.Restore(); q.Topic == "" && last.Topic == "" && last.Backup == m.ID && !last.Runs() && last.Failure == "" {
-		return wire.BegunRestore{Number: last.Number, Backup: m.Backup, Notes: []string{"this backup has been restored already, so nothing is changed"}}, nil
+		notes := append([]string{"this backup has been restored already, so nothing is changed"}, notesOnRepetition(&last, &order)...)
+		return wire.BegunRestore{Number: last.Number, Backup: m.Backup, Notes: notes}, nil
 	}
 	if err := b.prepare(m, saved, &order); err != nil {
 		return wire.BegunRestore{}, refusal(err)
@@ -52,7 +49,11 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 	if err != nil {
 		return wire.BegunRestore{}, err
 	}
-	return wire.BegunRestore{Number: number, Backup: m.Backup, Notes: b.notes(image, m, saved, &order)}, nil
+	notes := b.notes(image, m, saved, &order)
+	if running := image.Restore(); running.Number == number {
+		notes = append(notes, notesOnRepetition(&running, &order)...)
+	}
+	return wire.BegunRestore{Number: number, Backup: m.Backup, Notes: notes}, nil
 }
 
 // choose finds the backup that a request means, and writes its place into the order.
@@ -138,69 +139,8 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 	note(whole && m.ExcludedTopics > 0, "topics whose records the backup leaves out begin empty (%d)", m.ExcludedTopics)
 	note(!whole && !slices.ContainsFunc(slices.Collect(maps.Values(m.Logs)), func(l archive.Log) bool { return l.Start < l.End }),
 		"the backup has no records of topic %s", order.Topic)
-	var fewer, expiring []string
-	for _, t := range saved.Topics {
-		if wire.IsInternalTopic(t.Name) {
-			continue
-		}
-		if int(t.Factor) > image.Hosts() {
-			fewer = append(fewer, t.Name)
-		}
-		if expiresAtOnce(&t, order.Configs, age) {
-			expiring = append(expiring, t.Name)
-		}
-	}
-	note(len(fewer) > 0, "the replication factor is lowered to the number of brokers, %d, for %s", image.Hosts(), some(fewer))
-	note(len(expiring) > 0, "retention will delete many or all restored records of %s at once, because the backup is older than half of retention.ms; "+
-		"to keep them, restore with retention.ms=-1", some(expiring))
-	note(whole && age/time.Minute > time.Duration(image.Number("offsets.retention.minutes")/2),
-		"groups without members may lose their offsets at once, because the backup is older than half of offsets.retention.minutes")
-	return append(notes, notesOnTiers(image, m, saved, order)...)
-}
-
-// notesOnTiers returns what the operator should know about the tiered topics of a restore.
-func notesOnTiers(image *metadata.Local, m *archive.Manifest, saved *metadata.Saved, order *metadata.BeginRestore) (notes []string) {
-	var tiered, untiered []string
-	var bytes int64
-	for _, t := range saved.Topics {
-		if image.RestoresUntiered(&t, order.Configs) {
-			untiered = append(untiered, t.Name)
-		}
-		if t.Tiered() {
-			tiered = append(tiered, t.Name)
-			for number := range t.Partitions {
-				bytes += m.Logs[wire.TopicPartition{Topic: t.ID, Partition: number}].Bytes()
-			}
-		}
-	}
-	if bytes > 0 {
-		notes = append(notes, fmt.Sprintf("the disks get the records of both tiers of %s: %s, times the replication factor",
-			some(tiered), amount.Size(bytes)))
-	}
-	if len(untiered) > 0 {
-		notes = append(notes, fmt.Sprintf("tiering is turned off for %s, because it needs remote.storage.url and a topic without compaction",
-			some(untiered)))
-	}
-	return notes
-}
-
-// expiresAtOnce reports whether a topic keeps its records for less than twice the age of a backup.
-func expiresAtOnce(t *metadata.SavedTopic, override []metadata.Setting, age time.Duration) bool {
-	value := func(key string) string {
-		if i := slices.IndexFunc(override, func(s metadata.Setting) bool { return s.Key == key }); i >= 0 {
-			return override[i].Value
-		}
-		return t.Value(key)
-	}
-	retention, err := strconv.ParseInt(value("retention.ms"), 10, 64)
-	return err == nil && retention >= 0 && retention/2 < age.Milliseconds() && strings.Contains(value("cleanup.policy"), "delete")
-}
-
-// some names the first few topics of a list.
-func some(topics []string) string {
-	const named = 3
-	if len(topics) > named {
-		return fmt.Sprintf("%s and %d more", strings.Join(topics[:named], ", "), len(topics)-named)
-	}
-	return strings.Join(topics, ", ")
+	topics := restoredTopics(image, m, saved, order)
+	fewer := topics.where(func(t *restoredTopic) bool { return int(t.saved.Factor) > image.Hosts() })
+	note(len(fewer) > 0, "the replication factor is lowered to the number of brokers, %d, for %s", image.Hosts(), fewer)
+	return slices.Concat(notes, topics.notesOnTiers(), topics.notesOnExpiry(image.RestoreHold(), age, hasOffsets(m, saved)))
 }

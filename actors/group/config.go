@@ -31,6 +31,7 @@ func groupDefaults(image *metadata.Local) *group.Config {
 	c.ShareHeartbeatInterval = millis("group.share.heartbeat.interval.ms")
 	c.ShareMaxSize = int(number("group.share.max.size"))
 	c.OffsetsRetention = time.Duration(number("offsets.retention.minutes")) * time.Minute
+	c.OffsetsHeld = image.HoldsOffsets()
 	c.OffsetsCheckInterval = millis("offsets.retention.check.interval.ms")
 	c.MaxOffsetMetadataBytes = int(number("offset.metadata.max.bytes"))
 	assignors, _ := image.Value("group.consumer.assignors")

@@ -77,6 +77,26 @@ func (f *Filling) onSynced(s storage.Synced) {
 // End returns the log end offset.
 func (f *Filling) End() wire.Offset { return f.log.EndOffset() }
 
+// Log returns the log, for reading.
+func (f *Filling) Log() *storage.Log { return f.log }
+
+// Stable returns the first offset of the oldest open transaction, or else the log end offset. Each restored marker counts
+// as committed, since no replica can get another one at its offset.
+func (f *Filling) Stable() wire.Offset {
+	return replica.LastStable(f.log.StartOffset(), f.End(), f.producers.Unstable(f.End()))
+}
+
+// StartAt removes or skips the records below an offset. The caller has a proof that the tier has them.
+func (f *Filling) StartAt(offset wire.Offset) error {
+	if err := f.Begin(offset); err != nil || offset <= f.log.StartOffset() {
+		return err
+	}
+	if err := f.sync(); err != nil {
+		return err
+	}
+	return f.log.FreeBelow(offset)
+}
+
 // Begin makes the log begin at an offset, unless it has records from there on.
 func (f *Filling) Begin(start wire.Offset) error {
 	if f.End() >= start {
@@ -152,6 +172,11 @@ func (f *Filling) Finish(at time.Time) error {
 			return err
 		}
 	}
+	return f.sync()
+}
+
+// sync makes the log durable.
+func (f *Filling) sync() error {
 	for f.log.RequestSync(); f.log.FlushedOffset() < f.End(); {
 		select {
 		case s := <-f.synced:

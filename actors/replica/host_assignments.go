@@ -72,6 +72,9 @@ func logConfigOf(c metadata.TopicConfig, tp wire.TopicPartition) storage.LogConf
 	cfg.Delete, cfg.Compact = c.Delete, c.Compact
 	cfg.MinCompactionLag, cfg.MaxCompactionLag = c.MinCompactionLag, c.MaxCompactionLag
 	cfg.DeleteRetention, cfg.MinDirtyRatio = c.DeleteRetention, c.MinDirtyRatio
+	if c.Held {
+		cfg.RetentionAge, cfg.KeepDeletions = -1, true
+	}
 	if c.Compact && c.MaxCompactionLag > 0 {
 		// Compaction skips the active segment. So a new segment must begin before max.compaction.lag.ms has passed.
 		cfg.SegmentAge = min(cfg.SegmentAge, c.MaxCompactionLag)

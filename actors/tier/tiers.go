@@ -15,6 +15,7 @@
 //	witness.go    proves that the store is the right one, and has the records
 //	detached.go   finds the tiers that a recovery has lost
 //	transfers.go  limits the rates
+//	offload.go    uploads for a replica that a restore fills
 //	status.go     what operators see, with collector.go and probe.go; collector.go sums it up, and probe.go tests the store
 package tier
 

@@ -26,6 +26,14 @@ func (t *Tiers) due(log *storage.Log, head *tier.Head, config *tier.Config, stab
 	return config.Due(b), err
 }
 
+// due returns the end of the records that the visit has to upload.
+func (v *visit) due() (wire.Offset, error) {
+	if v.restored != nil {
+		return v.restored.LastStable, nil
+	}
+	return v.t.due(v.view.Log, &v.head, &v.config, v.view.LastStable)
+}
+
 // upload puts one data object and the next manifest, and commits them. It returns whether more records are due.
 func (v *visit) upload() (more bool, err error) {
 	if v.surveyed != v.head.ID || v.localStart() > v.head.End {
@@ -90,7 +98,7 @@ func (v *visit) putRecords() (tier.Upload, wire.Offset, error) {
 		v.t.buffers.Put(memory)
 	}()
 	v.waitsFor(wire.TierLog, v.t.Sys.Now())
-	due, err := v.t.due(v.view.Log, &v.head, &v.config, v.view.LastStable)
+	due, err := v.due()
 	if err == nil {
 		err = o.Fill(v.leader.TopicPartition, v.view.Log, v.head.End, due, v.t.Sys.Now())
 	}

@@ -32,8 +32,9 @@ type progress struct {
 type visit struct {
 	t *Tiers
 	*partition
-	folder remote.Folder
-	pages  tier.Pages
+	folder   remote.Folder
+	pages    tier.Pages
+	restored *replica.LeaderView // the log that a restore fills; nil for a leader
 
 	// refresh sets these fields.
 	image  *metadata.Local
@@ -91,6 +92,9 @@ func (v *visit) refresh() error {
 
 // leading returns the view of the replica if it leads the tiered partition in the epoch of the visit.
 func (v *visit) leading() *replica.LeaderView {
+	if v.restored != nil {
+		return v.restored
+	}
 	if part := v.t.Partitions.Find(v.leader.Topic, v.leader.Partition); part != nil && part.Tier() != nil {
 		if view := part.View(); view != nil && view.LeaderEpoch == v.leader.LeaderEpoch {
 			return view

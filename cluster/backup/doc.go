@@ -9,7 +9,7 @@
 //	pace.go       how fast a broker copies
 //	schedule.go   when the next backup begins, and which ones expire
 //	exclude.go    which topics are left out
-//	room.go       whether a restored topic fits beside the others
+//	room.go       how much of a disk restored topics may take
 //
 // Invariants:
 //

@@ -46,6 +46,7 @@ type Config struct {
 	// Offsets.
 	MaxOffsetMetadataBytes int           // offset.metadata.max.bytes
 	OffsetsRetention       time.Duration // offsets.retention.minutes
+	OffsetsHeld            bool          // no offset expires, because of a recent restore
 	OffsetsCheckInterval   time.Duration // offsets.retention.check.interval.ms: time between two deletions of expired offsets
 
 	// MaxRecordBytes limits the size of each record that a group emits, so that the log accepts every record. This also limits the

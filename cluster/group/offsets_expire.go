@@ -82,7 +82,7 @@ func (g *Group) expireOffsets(t *turn) {
 			continue
 		}
 		for _, p := range topic.sorted() {
-			if !deleted && (has(topic.pending, p) || g.expiryOf(topic.partitions[p]) > now) {
+			if !deleted && (g.config.OffsetsHeld || has(topic.pending, p) || g.expiryOf(topic.partitions[p]) > now) {
 				continue
 			}
 			if t.full() {

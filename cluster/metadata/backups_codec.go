@@ -14,6 +14,7 @@ func (BeginRestore) commandKind() CommandKind      { return CommandBeginRestore 
 func (RestoreSettings) commandKind() CommandKind   { return CommandRestoreSettings }
 func (RestoreTopics) commandKind() CommandKind     { return CommandRestoreTopics }
 func (EndRestore) commandKind() CommandKind        { return CommandEndRestore }
+func (ReleaseHolds) commandKind() CommandKind      { return CommandReleaseHolds }
 
 // moment writes or reads times as milliseconds since 1970. The zero time is 0.
 func (f *codec) moment(v ...*time.Time) {
@@ -107,6 +108,8 @@ func (c *EndRestore) fields(f *codec) {
 	text(f, &c.Failure)
 }
 
+func (*ReleaseHolds) fields(*codec) {}
+
 func (r *RestoreChanged) fields(f *codec) {
 	f.structure(r.Restore.stateFields)
 	number(f, &r.NextProducerID)
@@ -120,4 +123,12 @@ func (r *Restore) stateFields(f *codec) {
 	f.bool(&r.Created)
 	number(f, &r.first, &r.end)
 	number(f, &r.recoveryEpoch)
+	if f.includes(len(r.holds) > 0) {
+		list(f, &r.holds, (*hold).fields)
+	}
+}
+
+func (h *hold) fields(f *codec) {
+	number(f, &h.first, &h.end)
+	f.moment(&h.since)
 }

@@ -104,7 +104,7 @@ func TestBackupHasNoSettingsOfMachinesOrBackups(t *testing.T) {
 	if want := []Setting{{"balance.mode", "full"}, {"group:g:share.isolation.level", "read_committed"}, {"log.segment.bytes", "2000000"}}; !slices.Equal(saved.Settings, want) {
 		t.Errorf("saved settings = %v, want %v", saved.Settings, want)
 	}
-	if topic := &saved.Topics[0]; !slices.Equal(topic.Configs, []Setting{{"retention.bytes", "5"}}) || topic.Value("retention.ms") != "7200000" {
+	if topic := &saved.Topics[0]; !slices.Equal(topic.Configs, []Setting{{"retention.bytes", "5"}}) || !slices.Contains(topic.Inherited, Setting{"retention.ms", "7200000"}) {
 		t.Errorf("saved topic = %+v, want retention.bytes=5 without the throttle, and the retention of the broker's file", topic)
 	}
 }

@@ -59,6 +59,11 @@ var brokerBackupKeys = []ConfigKey{
 		Name: keyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
 		Doc: "The topics whose records backups leave out, separated by commas. In a name, * stands for any characters.",
 	},
+	{
+		Name: KeyRestoreHold, Type: wire.TypeLong, Default: "86400000", validate: atLeast(0), Update: ClusterWide,
+		Doc: "How long after a restore the restored records, tombstones and offsets of groups do not expire by time, in milliseconds. " +
+			"A change also applies to a hold that is in force, so 0 ends it.",
+	},
 }
 
 func addressingKey(name string) ConfigKey {

@@ -70,6 +70,7 @@ const (
 	CommandClaimStores           CommandKind = 51
 	CommandConfirmClaim          CommandKind = 52
 	CommandResumeDeletions       CommandKind = 53
+	CommandReleaseHolds          CommandKind = 54
 	CommandAttachTiers           CommandKind = 55
 )
 
@@ -133,6 +134,7 @@ var commandCodecs = [256]struct {
 	CommandRestoreSettings:       {command[RestoreSettings], errorReply},
 	CommandRestoreTopics:         {command[RestoreTopics], errorReply},
 	CommandEndRestore:            {command[EndRestore], errorReply},
+	CommandReleaseHolds:          {command[ReleaseHolds], errorReply},
 	CommandAdvanceTier:           {command[AdvanceTier], errorReply},
 	CommandTrimTier:              {command[TrimTier], errorReply},
 	CommandAttachTiers:           {command[AttachTiers], errorReply},

@@ -14,7 +14,7 @@ type Delta struct {
 	Topics  []TopicDelta    // in the order of their creation
 	Brokers []wire.BrokerID // brokers that were registered, changed or removed
 	// Configs has the brokers whose settings changed. An empty name stands for the settings that apply to all brokers. Each
-	// change can affect every topic, because topics inherit these settings.
+	// change can affect every topic, because topics inherit these settings. The holds after restores count as such settings.
 	Configs []wire.ConfigResource
 	ACLs    bool                  // whether ACLs were added or removed
 	Tiers   []wire.TopicPartition // partitions whose tiers have another head
@@ -62,7 +62,7 @@ func Diff(old, next *Image) Delta {
 			}
 		})
 	d.Brokers = diffBrokers(old.brokers, next.brokers)
-	if !slices.Equal(old.clusterConfigs, next.clusterConfigs) {
+	if !slices.Equal(old.clusterConfigs, next.clusterConfigs) || !slices.Equal(old.restore.holds, next.restore.holds) {
 		d.Configs = append(d.Configs, wire.ConfigResource{Type: wire.ConfigBroker})
 	}
 	d.Configs = append(d.Configs, diffBrokerConfigs(old, next)...)

@@ -39,7 +39,7 @@
 //	balancer.go, moves.go         the planner of package balance in the controller; its moves in the image
 //	topic_keys.go, broker_keys.go configuration keys with their validation; config_sources.go, which value is in force
 //	twins.go                      the claim to the stores, and the alarm about another cluster with the same id
-//	backups.go, restore.go        the running backup, and the steps of a restore; saved.go, the metadata in a backup
+//	backups.go, restore*.go       the running backup, and the steps of a restore; saved.go, the metadata in a backup
 //	mirrors.go                    mirrors of other clusters, and their topics
 //	local_access.go               users, ACLs and quotas; the packages access and quota have their rules
 //

@@ -55,7 +55,9 @@ func (l *Local) TopicConfig(id wire.TopicID) (TopicConfig, bool) {
 	if t == nil {
 		return TopicConfig{}, false
 	}
-	return l.topics.with(t), true
+	config := l.topics.with(t)
+	config.Held = l.held(t)
+	return config, true
 }
 
 // Value returns the value that is in force for a broker key, or false if the key has no value.

@@ -14,8 +14,9 @@ import (
 //	BeginRestore      reserves the names of the topics
 //	RestoreSettings   and the commands for ACLs, quotas and users; only for a whole cluster (restore_plan.go)
 //	RestoreTopics     creates the topics. Their partitions have no leader, and wait for reports as after a recovery
-//	ReportReplicas    a broker reports a replica once it has filled its log from the backup
+//	ReportReplicas    a broker reports a replica once it has filled its log from the backup, or its tier (restore_turns.go)
 //	EndRestore        when all partitions have had a leader
+//	ReleaseHolds      later; the restored records may expire from then on (restore_hold.go)
 //
 // Only a replica that was reported can be elected. So no client sees a partition that lacks records of the backup.
 
@@ -30,6 +31,7 @@ type Restore struct {
 	Created       bool        // all topics are created
 	first, end    TopicNumber // range of the created topics
 	recoveryEpoch uint32      // of the cluster when the restore began
+	holds         []hold      // of this restore and of earlier ones, the oldest first
 }
 
 // Restore returns the state of the newest restore.
@@ -99,8 +101,25 @@ func (c BeginRestore) Decide(img *Image, env Env) Decision {
 	if err := c.validate(img); err != nil {
 		return Decision{Reply: Begun{Err: err}}
 	}
-	r := Restore{BeginRestore: c, Number: was.Number + 1, Began: inMillis(env.Now), recoveryEpoch: img.recoveryEpoch}
-	return Decision{Records: []Record{&RestoreChanged{Restore: r}}, Reply: Begun{Number: r.Number}}
+	r := Restore{BeginRestore: c, Number: was.Number + 1, Began: inMillis(env.Now), recoveryEpoch: img.recoveryEpoch, holds: was.holds}
+	var records []Record
+	for _, name := range []string{wire.OffsetsTopic, wire.ShareStateTopic} {
+		// Any request about a group creates such a topic. It has no progress to lose, since there is no topic to consume.
+		if t := img.topicByName(name); t != nil && c.Topic == "" {
+			records = append(records, &TopicDeleted{Topic: t.number})
+		}
+	}
+	return Decision{Records: append(records, &RestoreChanged{Restore: r}), Reply: Begun{Number: r.Number}}
+}
+
+// FirstUserTopic returns the name of a topic that is not internal, or "" if the cluster has none.
+func (img *Image) FirstUserTopic() string {
+	for ref := range img.names.all() {
+		if !wire.IsInternalTopic(ref.name) {
+			return ref.name
+		}
+	}
+	return ""
 }
 
 func (c BeginRestore) validate(img *Image) error {
@@ -108,17 +127,20 @@ func (c BeginRestore) validate(img *Image) error {
 	case !img.HasBackups():
 		return wire.ErrBackupsNeedUpgrade
 	case img.restore.Runs():
-		return wire.Errorf(wire.InvalidRequest, "backup %s is being restored: wait until that has ended", img.restore.Backup)
+		return wire.Errorf(wire.InvalidRequest,
+			"backup %s is being restored with other arguments, so this request is not applied: wait until that has ended", img.restore.Backup)
 	case c.Topic != "" && img.topicByName(c.As) != nil:
-		return wire.Errorf(wire.TopicAlreadyExists, "topic %s exists already: restore the topic under another name", c.As)
+		return wire.Errorf(wire.TopicAlreadyExists, "topic %s exists already, so this request is not applied: restore the topic under another name", c.As)
 	case c.Topic != "":
 		return (&creation{img: img}).validateName(c.As)
 	}
-	const advice = "a whole backup needs a new cluster with empty directories, which no client has used; a single topic can be restored here"
-	for _, name := range img.TopicNames() {
-		if name != wire.TransactionsTopic {
-			return wire.Errorf(wire.InvalidRequest, "this cluster has the topic %s: %s", name, advice)
-		}
+	if name := img.FirstUserTopic(); name != "" {
+		return wire.Errorf(wire.InvalidRequest, "this cluster has the topic %s: a whole backup needs a new cluster without topics, "+
+			"so delete the topic if a client has created it by accident; a single topic can be restored here", name)
+	}
+	if img.restore.Topics() > 0 && img.restore.Topic == "" {
+		return wire.Errorf(wire.InvalidRequest, "backup %s was restored into this cluster: "+
+			"a whole backup needs a new cluster with empty directories; a single topic can be restored here", img.restore.Backup)
 	}
 	if c.Cluster == img.clusterID {
 		return wire.Errorf(wire.InvalidRequest,
@@ -195,6 +217,7 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 		}
 	}
 	r.end, r.Created = d.next, c.Last
+	r.updateHold(img, env)
 	return Decision{Records: slices.Concat(d.records, partitionsChanged(changes), []Record{&RestoreChanged{Restore: r}})}
 }
 
@@ -230,28 +253,6 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 	return d.topic(saved.Name, saved.ID, configs, assignment), nil
 }
 
-// restoredSettings returns the settings of a restored topic. If the topic asks for tiering but cannot have it, the settings lack
-// remote.storage.enable, and untiered is true. The local retention has no effect then.
-func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
-	configs = changedSettings(nil, saved.Configs, nil)
-	if !wire.IsInternalTopic(saved.Name) {
-		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
-			return !slices.Contains(inheritedKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value
-		})
-		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
-	}
-	if isOn(configs, keyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
-		return changedSettings(configs, nil, []string{keyTiered}), true
-	}
-	return configs, false
-}
-
-// RestoresUntiered reports whether a restore has to turn off the tiering of a topic.
-func (l *Local) RestoresUntiered(saved *SavedTopic, override []Setting) bool {
-	_, untiered := l.restoredSettings(saved, override, l.sources())
-	return untiered
-}
-
 // Hosts returns the number of brokers that can get new replicas.
 func (img *Image) Hosts() int { return len(img.hostsBesides(wire.NoBroker)) }
 
@@ -273,6 +274,7 @@ func (c EndRestore) Decide(img *Image, env Env) Decision {
 		}
 	}
 	r.Ended, r.Failure = inMillis(env.Now), shortFailure(c.Failure)
+	r.updateHold(img, env)
 	return Decision{Records: []Record{&RestoreChanged{Restore: r}}}
 }
 

@@ -16,6 +16,9 @@ func (img *Image) RestoreCommands(s *Saved, users []wire.AlterCredentials, secre
 	r := &img.restore
 	if r.Topic != "" {
 		topics := slices.DeleteFunc(slices.Clone(s.Topics), func(t SavedTopic) bool { return t.ID != r.Source })
+		for i := range topics {
+			topics[i] = s.withDefaults(topics[i])
+		}
 		return []Command{RestoreTopics{Number: r.Number, Topics: topics, Last: true}}
 	}
 	commands = append(commands, RestoreSettings{Number: r.Number, NextProducerID: s.NextProducerID})
@@ -44,7 +47,7 @@ func (img *Image) RestoreCommands(s *Saved, users []wire.AlterCredentials, secre
 		if len(next.Topics) == restoreBatch || partitions+int(t.Partitions) > MaxPartitionsPerRequest {
 			commands, next.Topics, partitions = append(commands, next), nil, 0
 		}
-		next.Topics, partitions = append(next.Topics, t), partitions+int(t.Partitions)
+		next.Topics, partitions = append(next.Topics, s.withDefaults(t)), partitions+int(t.Partitions)
 	}
 	next.Last = true
 	return append(commands, next)

@@ -16,6 +16,8 @@ type Saved struct {
 	Settings        []Setting    // of all brokers, and of groups
 	ACLs            []wire.ACL
 	Quotas          []wire.QuotaEntry
+	// Defaults has the values of restoredKeys that topics inherit, also from the brokers' files. Backups of older releases have none.
+	Defaults []Setting
 }
 
 // SavedTopic is a topic in a backup.
@@ -26,18 +28,18 @@ type SavedTopic struct {
 	Factor      int32            // replication factor
 	LeaderEpoch wire.LeaderEpoch // highest one of all partitions
 	Configs     []Setting
-	// Inherited has the values that the topic has taken from the brokers' settings, for the keys in inheritedKeys.
+	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys.
 	Inherited []Setting
 }
 
-// inheritedKeys decide which records a topic keeps. A restored topic must keep their values, also if the brokers of the new cluster
-// have other defaults in their files.
+// inheritedKeys are those of restoredKeys that every release saves with each topic. Their values override Saved.Defaults.
 var inheritedKeys = []string{keyCleanupPolicy, keyDurability, "retention.bytes", "retention.ms"}
 
 // Save returns the metadata for a backup, and the users. It leaves out the topics for which omit returns true.
 func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredentials) {
 	s := &Saved{MetadataVersion: l.metadataVersion(), NextProducerID: l.nextProducerID, ACLs: l.acls.All(), Quotas: l.quotas.All()}
 	s.Settings = slices.DeleteFunc(slices.Clone(l.clusterConfigs), func(s Setting) bool { return !isPortable(s.Key) })
+	s.Defaults = defaultsIn(l.sources(), true)
 	for _, name := range l.TopicNames() {
 		if name != wire.TransactionsTopic && !omit(name) {
 			s.Topics = append(s.Topics, l.topicByName(name).save(l.sources()))
@@ -93,15 +95,6 @@ func (t *topic) save(src sources) SavedTopic {
 	return s
 }
 
-// Value returns the value that a key in inheritedKeys had when the backup was made.
-func (t *SavedTopic) Value(key string) string {
-	if value, own := setting(t.Configs, key); own {
-		return value
-	}
-	value, _ := setting(t.Inherited, key)
-	return value
-}
-
 // Tiered reports whether the topic was tiered.
 func (t *SavedTopic) Tiered() bool { return isOn(t.Configs, keyTiered) }
 
@@ -132,6 +125,9 @@ func (s *Saved) fields(f *codec) {
 	f.settings(&s.Settings)
 	list(f, &s.ACLs, aclFields)
 	list(f, &s.Quotas, func(entry *wire.QuotaEntry, f *codec) { quotaFields(&entry.Entity, &entry.Values, f) })
+	if f.includes(len(s.Defaults) > 0) {
+		f.settings(&s.Defaults)
+	}
 }
 
 func (t *SavedTopic) fields(f *codec) {

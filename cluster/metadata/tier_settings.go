@@ -97,6 +97,9 @@ func (c *TopicConfig) Tier() tier.Config {
 		cfg.Local = tier.Limit{Age: stricter(local.Age, cfg.Total.Age), Bytes: stricter(local.Bytes, cfg.Total.Bytes)}
 	}
 	cfg.Lag = resolveLimit(set.lagMillis, set.lagBytes, asLocal, cfg.Local)
+	if c.Held { // the local retention goes on, since it removes only uploaded records
+		cfg.Total.Age = -1
+	}
 	return cfg
 }
 

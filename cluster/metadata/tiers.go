@@ -71,7 +71,8 @@ func (img *Image) DroppedTiers() iter.Seq[DroppedTier] { return img.tiers.droppe
 // HasDroppedTiers reports whether DroppedTiers yields any.
 func (img *Image) HasDroppedTiers() bool { return img.tiers.dropped.len() > 0 }
 
-// TierLeader names the sender of a command about a tier. The leader epoch fences all earlier leaders.
+// TierLeader names the sender of a command about a tier. The leader epoch fences all earlier leaders. During a restore,
+// the sender can be a replica of a partition without a leader.
 type TierLeader struct {
 	wire.TopicPartition
 	Broker      wire.BrokerID
@@ -85,7 +86,8 @@ func (l TierLeader) change(img *Image, rule func(*tier.Head) (tier.Head, error))
 		return refused(wire.Errorf(wire.NotLeaderOrFollower, "partition %s is no longer tiered", l.TopicPartition))
 	}
 	t, p, _ := img.partition(l.Topic, l.Partition)
-	if p.leaderID() != l.Broker || p.leaderEpoch != l.LeaderEpoch {
+	leads := p.leaderID() == l.Broker || img.FillMode(l.TopicPartition, l.Broker) == FillTier
+	if !leads || p.leaderEpoch != l.LeaderEpoch {
 		return refused(wire.Errorf(wire.NotLeaderOrFollower, "%s-%d is led by broker %d in leader epoch %d",
 			t.name, l.Partition, p.leaderID(), p.leaderEpoch))
 	}

@@ -30,11 +30,21 @@ type TopicConfig struct {
 	UncleanElection    bool
 	DeadLetters        bool               // share groups can copy dead letters to the topic
 	Tiered             bool               // remote.storage.enable; see Tier
+	Held               bool               // nothing expires by time, because of a recent restore
 	Limits             *wire.RecordLimits // shared by topics, so callers must not change it; never nil
 
 	internalSegment bool // SegmentBytes is from internal.segment.bytes
 	copyDisabled    bool // remote.log.copy.disable
 	tierLimits      tierLimits
+}
+
+// ExpiresByAge reports whether retention deletes old records, unless the topic is held.
+func (c *TopicConfig) ExpiresByAge() bool { return c.Delete && c.RetentionAge >= 0 }
+
+// HeldOnDisk reports whether a hold can make the topic's logs larger.
+func (c *TopicConfig) HeldOnDisk() bool {
+	uploads := c.Tiered && !c.copyDisabled
+	return c.Held && !uploads && (c.ExpiresByAge() || c.Compact)
 }
 
 // SegmentAgeOf returns the age at which a partition begins a new segment: SegmentAge minus a part of SegmentJitter. This part

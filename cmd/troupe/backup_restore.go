@@ -22,7 +22,8 @@ running cluster, with a new topic id.
 The brokers read the backup, so --url must be valid on their machines. They use their own settings backup.s3.* and
 backup.key. If several clusters have backups at the URL, give an ID.
 
-Retention applies to restored records, so old ones may be deleted at once. --config retention.ms=-1 prevents that.
+For a day after the restore (backup.restore.hold.ms), no restored record, tombstone or offset of a group expires by
+time. The command says what expires afterwards. --config retention.ms=-1 keeps the records for good.
 
 The restore goes on after Ctrl-C, and after a crash of a broker. Repeat the command to watch it again. If an object of
 the backup is missing or damaged, the command names it and exits with 1. If the restore has begun by then, the

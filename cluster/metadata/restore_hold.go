@@ -1,0 +1,90 @@
+package metadata
+
+import (
+	"slices"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Restored records are as old as their backup, so retention could delete them before anybody has read them. Therefore a
+// restore puts a hold on its topics: their records, tombstones and group offsets do not expire by time.
+//
+// Only a change of the metadata ends a hold. So all brokers agree on it, and a later change of the setting does not revive it.
+
+// KeyRestoreHold is the broker key for the length of a hold.
+const KeyRestoreHold = "backup.restore.hold.ms"
+
+// versionRestores is the first metadata version with holds, and with uploads during a restore.
+const versionRestores = 8
+
+// hold is the hold on the topics of one restore.
+type hold struct {
+	first, end TopicNumber
+	since      time.Time // end of the restore; zero while it runs
+}
+
+// endsAt returns the end of a hold with the given length, or false if its restore has to end first.
+func (h hold) endsAt(length time.Duration) (time.Time, bool) {
+	return h.since.Add(length), !h.since.IsZero() || length == 0
+}
+
+// RestoreHold returns how long the hold lasts after a restore, or 0 if a restore gets none.
+func (l *Local) RestoreHold() time.Duration { return l.holdLength(l.sources()) }
+
+func (img *Image) holdLength(src sources) time.Duration {
+	if img.metadataVersion() < versionRestores {
+		return 0
+	}
+	return min(durationOrMax(brokerNumber(KeyRestoreHold, src)), longestWait)
+}
+
+// updateHold makes the hold of the restore agree with its topics and its end.
+func (r *Restore) updateHold(img *Image, env Env) {
+	r.holds = withoutHolds(r.holds, func(h hold) bool { return h.since.IsZero() })
+	if r.Topics() > 0 && img.holdLength(img.sources(env.Static)) > 0 {
+		r.holds = append(r.holds, hold{r.first, r.end, r.Ended})
+	}
+}
+
+// withoutHolds returns a copy of a list without some holds.
+func withoutHolds(holds []hold, drop func(hold) bool) (rest []hold) {
+	return append(rest, slices.DeleteFunc(slices.Clone(holds), drop)...)
+}
+
+func (img *Image) held(t *topic) bool {
+	return slices.ContainsFunc(img.restore.holds, func(h hold) bool { return h.first <= t.number && t.number < h.end })
+}
+
+// HasHolds reports whether any hold is in force.
+func (img *Image) HasHolds() bool { return len(img.restore.holds) > 0 }
+
+// HoldsOffsets reports whether the offsets of groups are under a hold.
+func (img *Image) HoldsOffsets() bool {
+	t := img.topicByName(wire.OffsetsTopic)
+	return t != nil && img.held(t)
+}
+
+// NextRelease returns when the oldest hold ends, or false if no end is known.
+func (l *Local) NextRelease() (time.Time, bool) {
+	if !l.HasHolds() {
+		return time.Time{}, false
+	}
+	return l.restore.holds[0].endsAt(l.RestoreHold())
+}
+
+// ReleaseHolds ends the holds whose time has passed. The reply is nil.
+type ReleaseHolds struct{}
+
+// Decide implements Command.
+func (ReleaseHolds) Decide(img *Image, env Env) Decision {
+	r, length := img.restore, img.holdLength(img.sources(env.Static))
+	r.holds = withoutHolds(r.holds, func(h hold) bool {
+		end, known := h.endsAt(length)
+		return known && !end.After(env.Now)
+	})
+	if len(r.holds) == len(img.restore.holds) {
+		return Decision{}
+	}
+	return Decision{Records: []Record{&RestoreChanged{Restore: r}}}
+}

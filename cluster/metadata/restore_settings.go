@@ -1,0 +1,66 @@
+package metadata
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// restoredKeys decide which records a topic accepts and keeps. A restored topic keeps their values, also if it has
+// inherited them, and the brokers have other defaults now. Unlike a mirror, a restore includes the keys about replicas and disks.
+var restoredKeys = slices.Concat(mirror.CopiedKeys(), []string{
+	keyDurability, "min.insync.replicas", "unclean.leader.election.enable", keyLocalAge, keyLocalBytes, keyCopyLagAge, keyCopyLagBytes,
+})
+
+// defaultsIn returns the values of restoredKeys for a topic without settings. It has the built-in values only on request.
+func defaultsIn(src sources, builtIn bool) (defaults []Setting) {
+	for _, key := range restoredKeys {
+		if v := topicValue(key, nil, src); builtIn || v.source != wire.SourceDefault {
+			defaults = append(defaults, Setting{key, v.text()})
+		}
+	}
+	return changedSettings(nil, defaults, nil)
+}
+
+// withDefaults returns a topic of the backup with all the values that it has inherited.
+func (s *Saved) withDefaults(t SavedTopic) SavedTopic {
+	defaults := s.Defaults
+	if defaults == nil { // the backup does not know the brokers' files
+		defaults = defaultsIn(sources{cluster: s.Settings}, false)
+	}
+	t.Inherited = changedSettings(defaults, t.Inherited, nil)
+	return t
+}
+
+// restoredSettings returns the settings of a restored topic. If the topic asks for tiering but cannot have it, the settings lack
+// remote.storage.enable, and untiered is true. The local retention has no effect then.
+func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
+	configs = changedSettings(nil, saved.Configs, nil)
+	if !wire.IsInternalTopic(saved.Name) {
+		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
+			_, own := setting(configs, s.Key)
+			return own || !slices.Contains(restoredKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value
+		})
+		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
+	}
+	if isOn(configs, keyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
+		return changedSettings(configs, nil, []string{keyTiered}), true
+	}
+	return configs, false
+}
+
+// RestoredTopic is what a restore would make of a topic.
+type RestoredTopic struct {
+	TopicConfig
+
+	Untiered bool // the restore has to turn tiering off
+	Uploaded bool // the records go to the tier instead of the disks
+}
+
+// Restored returns what a restore would make of a topic of a backup.
+func (l *Local) Restored(s *Saved, t SavedTopic, override []Setting) RestoredTopic {
+	t = s.withDefaults(t)
+	configs, untiered := l.restoredSettings(&t, override, l.sources())
+	return RestoredTopic{l.topics.with(&topic{configs: configs}), untiered, l.uploadsRestored(configs)}
+}
