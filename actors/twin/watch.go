@@ -81,22 +81,23 @@ func (w *Watch) wake() {
 }
 
 func (w *Watch) run(ctx context.Context) {
-	var tick <-chan time.Time // nil while the watch is not active
-	for {
+	timer := time.NewTimer(0)
+	timer.Stop() // until the watch is active
+	for active := false; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.woken:
-		case <-tick:
+		case <-timer.C:
 		}
 		image := w.guard.Sys.Image.Load()
-		if tick == nil || !w.active(image) {
+		if !active || !w.active(image) {
 			w.interrupt()
 			w.report(nil)
 		}
-		if tick = nil; w.active(image) {
+		if active = w.active(image); active {
 			w.report(w.round(ctx, image))
-			tick = time.After(twin.Interval(w.Delay(image)))
+			timer.Reset(twin.Interval(w.Delay(image)))
 		}
 	}
 }
