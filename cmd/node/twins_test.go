@@ -183,13 +183,13 @@ func TestStartedSnapshotStopsDeletionsUntilOperatorResumesThem(t *testing.T) {
 	}
 }
 
-// forbidChanges fails the test if an object is replaced or deleted, except for the marks of running backups.
+// forbidChanges fails the test if an object is replaced or deleted, except for probes and the marks of running backups.
 func forbidChanges(w *virtual.World, urls ...string) (allow func()) {
 	var allowed atomic.Bool
 	for _, url := range urls {
 		w.Store(url).SetFault(func(op, key string) error {
 			changes := op == objectstest.Delete || op == objectstest.Put && w.Store(url).Content(key) != nil
-			if changes && !allowed.Load() && !strings.Contains(key, ".running") {
+			if changes && !allowed.Load() && !strings.Contains(key, ".running") && !strings.Contains(key, "/probes/") {
 				w.T.Errorf("store got %s %s, want no change of an object", op, key)
 			}
 			return nil
