@@ -150,7 +150,7 @@ func (cl *cluster) tierEnd(topic wire.TopicID) wire.Offset {
 
 func TestHistoryLargerThanDisksIsRestoredAcrossPowerCuts(t *testing.T) {
 	slow.Test(t)
-	withBackedUpTier(t, 3, true, func(t *testing.T, cl *backedUpTier) {
+	withBackedUpTier(t, 3, true, func(_ *testing.T, cl *backedUpTier) {
 		want := cl.longHistory()
 		cl.end()
 		next := cl.smallSuccessor(3)

@@ -101,7 +101,8 @@ func (l topicList) notesOnExpiry(hold, age time.Duration, offsets bool) (notes [
 		notes = append(notes, fmt.Sprintf("%s, retention deletes the records of %s that are older than retention.ms", when, some))
 	}
 	if some := l.where(func(t *restoredTopic) bool { return t.bytes > 0 && t.Compact }); len(some) > 0 {
-		notes = append(notes, fmt.Sprintf("%s, compaction removes the expired tombstones of %s, so a consumer that is still reading can miss deletions", when, some))
+		notes = append(notes, fmt.Sprintf("%s, compaction removes the expired tombstones of %s, "+
+			"so a consumer that is still reading can miss deletions", when, some))
 	}
 	if offsets {
 		notes = append(notes, when+", groups without members can lose the offsets that are older than offsets.retention.minutes")
