@@ -140,3 +140,20 @@ func TestDryRunNamesWhatWouldStopCopy(t *testing.T) {
 		}
 	})
 }
+
+func TestPromotedTopicIsNoProblemOnceSecondMirrorFollowsIt(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		old.smallTopic(1)
+		cl.createMirror(wire.MirrorConfig{})
+		cl.changeMirror(wire.MirrorForce, "orders")
+		cl.awaitMirror("the topic is named", func(s *wire.MirrorStatus) bool { return len(s.Problems) == 1 })
+		second := wire.MirrorConfig{Name: "second", Source: []string{"source:9092"}, Reverse: true}
+		if _, err := cl.any().CreateMirror(t.Context(), wire.CreateMirror{MirrorConfig: second}); err != nil {
+			t.Fatal(err)
+		}
+		cl.await("the first mirror has no problem", func() bool {
+			list, err := cl.any().DescribeMirrors(t.Context(), wire.DescribeMirrors{Name: "m"})
+			return err == nil && len(list.Mirrors[0].Problems) == 0
+		})
+	})
+}

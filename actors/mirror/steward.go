@@ -167,7 +167,19 @@ func (s *steward) look(ctx context.Context, source Source) {
 		s.commit(ctx, wire.CopyOffsets{ReadAt: round.ReadAt, Missing: true}, round.Commits(topics, progress, s.Sys.Now()))
 	}
 	s.problems[ofAccess] = s.copyAccess(ctx, source)
-	s.problems[ofPromoted] = s.mirror.Unfollowed(s.Sys.Image.Load().TopicsOfMirror(s.mirror.ID), round.Survey)
+	s.problems[ofPromoted] = s.unfollowed(round.Survey)
+}
+
+// unfollowed describes the promoted topics that no mirror of this source has taken over again.
+func (s *steward) unfollowed(found *mirror.Survey) []string {
+	var topics []mirror.Local
+	image := s.Sys.Image.Load()
+	for _, m := range image.Mirrors() {
+		if m.ClusterID == s.mirror.ClusterID {
+			topics = append(topics, image.TopicsOfMirror(m.ID)...)
+		}
+	}
+	return s.mirror.Unfollowed(topics, found)
 }
 
 // survey reads the source's topics, and adapts the local ones.

@@ -63,7 +63,11 @@ func (c CreateMirror) Mirror(img *Image) (*mirror.Mirror, error) {
 	next := *old
 	next.MirrorConfig, next.Login, next.Version = c.Config, c.Login, old.Version+1
 	if c.Replace {
-		next.Released = releasedWithout(&next, func(name string) bool { return img.topicByName(name) == nil })
+		next.Released = releasedWithout(&next, func(name string) bool {
+			// A repeated --reverse, as for a new password, must not undo a planned promotion on the way back.
+			t := img.topicByName(name)
+			return t == nil || next.Reverse && t.mirror != nil && (!old.Reverse || t.mirror.Promoted.IsZero())
+		})
 	}
 	return &next, nil
 }

@@ -80,6 +80,32 @@ func TestNameOfDeletedPromotedTopicIsMirroredForNewTopicOrAfterReplace(t *testin
 	c.equal("state after the replacement", c.state("u").State, wire.MirrorFollowing)
 }
 
+func TestReplacementWithReverseTakesOverTopicAfterItsDrill(t *testing.T) {
+	c, replace := newMirroring(t), createOld()
+	replace.Replace = true
+	expectAfterReplacement := func(want wire.MirrorState) {
+		t.Helper()
+		c.expect(replace, "")
+		c.expect(c.sync(atSource("t", 2)), "")
+		c.equal("state", c.state("t").State, want)
+	}
+	c.expect(action(wire.MirrorForce, "t"), "")
+	expectAfterReplacement(wire.MirrorPromoted)
+	replace.Config.Reverse = true
+	expectAfterReplacement(wire.MirrorFollowing)
+	c.expect(action(wire.MirrorForce, "t"), "")
+	expectAfterReplacement(wire.MirrorFollowing)
+
+	c.expect(action(wire.MirrorPromote, "t"), "")
+	planned := MarkMirror{MirrorVersion: c.version(), Promote: true}
+	for number := range int32(2) {
+		tp := wire.TopicPartition{Topic: c.img.topicByName("t").id, Partition: number}
+		planned.Reached = append(planned.Reached, mirror.Reached{TopicPartition: tp, LeaderEpoch: c.epoch("t", number)})
+	}
+	c.expect(planned, "")
+	expectAfterReplacement(wire.MirrorPromoted)
+}
+
 func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
 	c := newMirroring(t)
 	source, tiered := atSource("v", 3), atSource("w", 1)

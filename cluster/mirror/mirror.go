@@ -23,8 +23,8 @@ type Mirror struct {
 
 	// State is the state of new topics. It changes with the promotion of all topics.
 	State wire.MirrorState
-	// Released has the names of the promoted topics, sorted. After its deletion here, such a topic is mirrored again
-	// only if the source has a new topic with its name, or if the operator replaces the mirror.
+	// Released has the names of the promoted topics, sorted. Only a replacement of the mirror selects such a topic
+	// again. Once it is deleted here, a new topic of the source can have its name.
 	Released []string
 
 	// The mirror changes and deletes only the ACLs and quotas that it has seen at the source.

@@ -134,7 +134,7 @@ func incomplete(state *Partition, s *SourcePartition, p *wire.PulledPartition) s
 }
 
 // Unfollowed describes the topics of a survey whose records are not copied because of a promotion. It takes all topics of
-// the mirror.
+// the mirrors with this source.
 func (m *Mirror) Unfollowed(topics []Local, s *Survey) (problems []string) {
 	const replace = `"troupe mirror create --replace"`
 	named := byName(topics)
@@ -151,7 +151,7 @@ func (m *Mirror) Unfollowed(topics []Local, s *Survey) (problems []string) {
 		case t.SourceID != source.ID:
 			why = "was created again at the source, and is not copied: delete the promoted topic here, or exclude it with " + replace
 		case t.Promoted.IsZero():
-			why = "was promoted by force, and no longer follows the source: exclude it with " + replace + ", or delete it here"
+			why = "was promoted by force, and no longer follows the source: exclude it with " + replace + ", or add --reverse to make it follow again"
 		}
 		if why != "" {
 			problems = append(problems, "topic "+source.Name+" "+why)
