@@ -160,7 +160,9 @@ func (ms *Mirrors) fitToLogs(ctx context.Context, answer []wire.FetchedOffset) (
 		inherited, states = append(inherited, o), append(states, state)
 		askStarts = append(askStarts, wire.ListOffsets{Topic: t.ID, Partition: o.Partition, CurrentEpoch: p.LeaderEpoch, Timestamp: wire.EarliestTimestamp})
 		if state.MayLack(o) {
-			askEnds = append(askEnds, wire.OffsetForEpoch{Topic: t.ID, Partition: o.Partition, CurrentEpoch: p.LeaderEpoch, LeaderEpoch: state.PromotedEpoch - 1})
+			askEnds = append(askEnds, wire.OffsetForEpoch{
+				Topic: t.ID, Partition: o.Partition, CurrentEpoch: p.LeaderEpoch, LeaderEpoch: state.PromotedEpoch - 1,
+			})
 		}
 	}
 	if len(inherited) == 0 {
