@@ -41,7 +41,8 @@ func newMirrorPromote(std streams, bootstrap *string) *cobra.Command {
 		Short: "Make mirrored topics writable, once everything is copied",
 		Long: `Promote makes some or all topics of a mirror ordinary topics. This cannot be undone. First the topics hold: producers
 that have moved here wait and retry. When the command says "ready", stop the producers at the source, or move them. Once
-the source has got no record for 4 seconds and everything is copied, the topics become writable together. No record is lost.
+the source has got no record for 4 seconds and everything is copied, the topics become writable
+together. No record is lost.
 
 The brokers do the work, so the hold goes on after Ctrl-C and after --timeout. --cancel ends it. After a promotion
 without TOPIC, the mirror adds no more topics.

@@ -100,7 +100,8 @@ func ignoredReplicas(topics []client.Topic, partitions []int32) string {
 	slices.Sort(brokers)
 	var lines strings.Builder
 	for _, id := range slices.Compact(brokers) {
-		fmt.Fprintf(&lines, "Broker %d has offline replicas, which may have more records than the new leaders. If you can, start it with its disks first.\n", id)
+		fmt.Fprintf(&lines, "Broker %d has offline replicas, which may have more records than the new leaders. "+
+			"If you can, start it with its disks first.\n", id)
 	}
 	return lines.String()
 }
