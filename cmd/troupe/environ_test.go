@@ -37,6 +37,7 @@ func TestBrokerIgnoresEnvironmentVariablesOfOtherCommands(t *testing.T) {
 	if !names["TROUPE_BOOTSTRAP"] || !names[loginPasswordVariable] {
 		t.Fatalf("variables in the source code = %v, want at least TROUPE_BOOTSTRAP and %s", names, loginPasswordVariable)
 	}
+	delete(names, "TROUPE_BACKUP_KEY") // a setting of the broker, which "backup verify" reads too
 	for name := range names {
 		config, err := node.LoadConfig(node.Sources{Environ: []string{name + "=a"}})
 		if err != nil || len(config.Static) != 0 || len(config.Ignored) != 0 {
