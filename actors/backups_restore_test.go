@@ -59,9 +59,7 @@ func TestOldRecordsAndOffsetsExpireOnlyAfterHold(t *testing.T) {
 }
 
 func TestRestoredTombstoneStaysUntilOperatorEndsHold(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, _ *objectstest.Memory) {
 		topic := cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000", "min.cleanable.dirty.ratio", "0")
 		cl.put(topic, "deleted", someValue)
 		cl.put(topic, "deleted", nil)
@@ -80,10 +78,7 @@ func TestRestoredTombstoneStaysUntilOperatorEndsHold(t *testing.T) {
 }
 
 func TestLookAtGroupDoesNotBlockRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.put(cl.smallTopic(1), "a", someValue)
 		cl.commitAt("readers", "orders", 1)
 		cl.backUp()
@@ -118,8 +113,9 @@ func (cl *backedUpTier) longHistory() (want string) {
 	return fmt.Sprintf("0[%s ]%d", want, 3*rounds+2)
 }
 
-// smallSuccessor starts a cluster with small disks, whose tiers are in the store of the backups.
+// smallSuccessor replaces the cluster by one with small disks, whose tiers are in the store of the backups.
 func (cl *backedUpTier) smallSuccessor(brokers int) *cluster {
+	cl.end()
 	next := startBackedUp(cl.t, "successor", brokers, cl.backups, "remote.storage.url", "file:///backups")
 	for _, b := range next.members {
 		b.disk.SetFree(smallDisk)
@@ -152,7 +148,6 @@ func TestHistoryLargerThanDisksIsRestoredAcrossPowerCuts(t *testing.T) {
 	slow.Test(t)
 	withBackedUpTier(t, 3, true, func(_ *testing.T, cl *backedUpTier) {
 		want := cl.longHistory()
-		cl.end()
 		next := cl.smallSuccessor(3)
 		defer next.end()
 		next.awaitVoters(1, 2, 3)
@@ -194,7 +189,6 @@ func TestHistoryLargerThanDisksIsRestoredAcrossPowerCuts(t *testing.T) {
 func TestRestoreCountsNoUploadThatStoreDoesNotShow(t *testing.T) {
 	withBackedUpTier(t, 1, true, func(t *testing.T, cl *backedUpTier) {
 		want := cl.longHistory()
-		cl.end()
 		next := cl.smallSuccessor(1)
 		defer next.end()
 		cl.tiers.SetFaultAfter(func(op, key string) error {

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -14,9 +13,7 @@ import (
 )
 
 func TestBackupAfterRollbackOfDiskReusesNothingOfLostHistory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, _ *objectstest.Memory) {
 		topic := cl.smallTopic(1)
 		cl.put(topic, "a", someValue)
 		cl.kill(1)
@@ -40,9 +37,7 @@ func TestBackupAfterRollbackOfDiskReusesNothingOfLostHistory(t *testing.T) {
 }
 
 func TestExcludedTopicWithoutLeaderDoesNotFailBackup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 3, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 3, func(t *testing.T, cl *cluster, _ *objectstest.Memory) {
 		cl.awaitVoters(1, 2, 3)
 		cl.put(cl.smallTopic(3), "a", someValue)
 		scratch := wire.NewTopic{Name: "scratch", Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{3}}}
@@ -59,10 +54,7 @@ func TestExcludedTopicWithoutLeaderDoesNotFailBackup(t *testing.T) {
 }
 
 func TestBackupFailsWhileTopicInUseIsPartlyRestored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic, done := cl.any().topic("orders", 2), make(chan wire.ProduceReply, 1)
 		cl.any().Produce(&wire.Produce{
 			Topic: topic, Partition: 1, Acks: wire.AcksAll, Batches: recordsOf(1, wire.NoProducer, 0), Done: produceDone(done), Deadline: time.Now().Add(time.Minute),
@@ -83,9 +75,7 @@ func TestBackupFailsWhileTopicInUseIsPartlyRestored(t *testing.T) {
 }
 
 func TestMergedPiecesKeepTombstoneOfEarlierPiece(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, _ *objectstest.Memory) {
 		topic := cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000", "min.cleanable.dirty.ratio", "0")
 		cl.put(topic, "filler", make([]byte, 50_000)) // the first piece is larger than all later ones, so it is not merged
 		cl.put(topic, "deleted", someValue)
@@ -105,9 +95,7 @@ func TestMergedPiecesKeepTombstoneOfEarlierPiece(t *testing.T) {
 }
 
 func TestMergedPiecesKeepMarkerOfEarlierPiece(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, _ *objectstest.Memory) {
 		topic := cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000", "min.cleanable.dirty.ratio", "0")
 		p := newTxnClient(t, "a", wire.TransactionV2, cl.any)
 		cl.put(topic, "filler", make([]byte, 50_000))
@@ -133,10 +121,7 @@ func TestMergedPiecesKeepMarkerOfEarlierPiece(t *testing.T) {
 }
 
 func TestRestartedBrokerRepeatsNoBackupOrRestoreThatHasEnded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.put(cl.smallTopic(1), "a", someValue)
 		cl.backUp()
 		drill := startBackedUp(t, "drill", 1, store)

@@ -30,10 +30,7 @@ func objectsWithText(store *objectstest.Memory, text string) []string {
 }
 
 func TestBackupOutlastsMinuteOfFailingStore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.smallTopic(1)
 		for suffix, fault := range map[string]error{"backups/": objects.ErrBusy, ".data": objects.ErrBusy, ".manifest": errors.New("connection refused")} {
 			began := sync.OnceValue(time.Now)
@@ -50,10 +47,7 @@ func TestBackupOutlastsMinuteOfFailingStore(t *testing.T) {
 }
 
 func TestBackupFailsIfStoreSwallowsObjects(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.put(cl.smallTopic(1), "a", someValue)
 		for _, suffix := range []string{".running", ".data", ".manifest"} {
 			store.SetFaultAfter(func(_, key string) error {
@@ -85,10 +79,7 @@ func TestBackupFailsIfLeaderWithNothingToCopyHasAnotherStore(t *testing.T) {
 }
 
 func TestStoreWithoutEarlierBackupsNeedsWordOfOperator(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.put(cl.smallTopic(1), "a", someValue)
 		if _, err := cl.any().DeleteBackup(t.Context(), wire.BackupRef{ID: cl.backUp().ID}); err != nil {
 			t.Fatal(err)
@@ -107,11 +98,8 @@ func TestStoreWithoutEarlierBackupsNeedsWordOfOperator(t *testing.T) {
 }
 
 func TestDeletedRecordsLeaveStoreWhileKeptBackupsStayWhole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const retention, interval = 20 * time.Second, 5 * time.Second
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store, "backup.retention.ms", "20000")
-		defer cl.end()
+	const retention, interval = 20 * time.Second, 5 * time.Second
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		orders := cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0")
 		gone, events := cl.any().topic("gone", 1), cl.any().topic("events", 1)
 		for _, topic := range []wire.TopicID{orders, gone, events} {
@@ -143,14 +131,11 @@ func TestDeletedRecordsLeaveStoreWhileKeptBackupsStayWhole(t *testing.T) {
 		}
 		cl.restore(wire.RestoreBackup{Topic: "events", As: "copy"})
 		cl.expectVisible("copy", "1[ 1:bob 2:carol ]3")
-	})
+	}, "backup.retention.ms", "20000")
 }
 
 func TestDamagedObjectWithDeletedRecordsIsReplacedFromLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store, "backup.retention.ms", "1000")
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.smallTopic(1)
 		cl.put(topic, "a", someValue)
 		cl.put(topic, "b", someValue)
@@ -162,5 +147,5 @@ func TestDamagedObjectWithDeletedRecordsIsReplacedFromLog(t *testing.T) {
 		cl.backUp()
 		cl.restore(wire.RestoreBackup{Topic: "orders", As: "copy"})
 		cl.expectVisible("copy", "1[ 1:b 2:c ]3")
-	})
+	}, "backup.retention.ms", "1000")
 }

@@ -34,6 +34,16 @@ func startBackedUp(t *testing.T, id string, brokers int, store objects.Store, se
 	return cl
 }
 
+// withProduction runs a test in virtual time, with the cluster "production" and the store of its backups.
+func withProduction(t *testing.T, brokers int, test func(*testing.T, *cluster, *objectstest.Memory), settings ...string) {
+	synctest.Test(t, func(t *testing.T) {
+		store := objectstest.NewMemory()
+		cl := startBackedUp(t, "production", brokers, store, settings...)
+		defer cl.end()
+		test(t, cl, store)
+	})
+}
+
 func (cl *cluster) beginBackup(q wire.CreateBackup) {
 	cl.t.Helper()
 	if _, err := cl.any().CreateBackup(cl.t.Context(), q); err != nil {
@@ -125,10 +135,7 @@ func (cl *cluster) expectVisible(name, want string) {
 var someValue = []byte("value")
 
 func TestRestoredClusterHasWholeTransactionsAndPositionsOfItsMoment(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 3, store)
-		defer cl.end()
+	withProduction(t, 3, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		orders, logs := cl.smallTopic(3, "segment.ms", "1000"), cl.topic("logs", 1)
 		cl.put(logs, "noise", someValue)
 		cl.commitAt("readers", "logs", 1)
@@ -172,10 +179,7 @@ func TestRestoredClusterHasWholeTransactionsAndPositionsOfItsMoment(t *testing.T
 }
 
 func TestRestoredClusterHasProgressOfShareGroups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.any().fromStart("workers")
 		cl.commitBatch(cl.any().topic("jobs", 1), recordsOf(10, wire.NoProducer, 0), "")
 		a := joinShare(t, "workers", "a", cl.memberOrAny)
@@ -190,9 +194,7 @@ func TestRestoredClusterHasProgressOfShareGroups(t *testing.T) {
 }
 
 func TestRestoredTopicTakesNoLivingProducerForDuplicate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cl := startBackedUp(t, "production", 1, objectstest.NewMemory())
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, _ *objectstest.Memory) {
 		orders := cl.smallTopic(1)
 		cl.commitBatch(orders, recordsOf(3, 7, 0), "")
 		if _, err := cl.any().DeleteRecords(t.Context(), &wire.DeleteRecords{Topic: orders, Before: 1}); err != nil {
@@ -213,10 +215,7 @@ func TestRestoredTopicTakesNoLivingProducerForDuplicate(t *testing.T) {
 }
 
 func TestRestoredCompactedTopicHasValuesOfItsMoment(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(_ *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.smallTopic(1, "cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000", "min.cleanable.dirty.ratio", "0")
 		cl.put(topic, "first", someValue)
 		cl.put(topic, "deleted", someValue)
@@ -242,10 +241,7 @@ func TestRestoredCompactedTopicHasValuesOfItsMoment(t *testing.T) {
 }
 
 func TestFailingStoreFailsBackupWithCauseAndHarmsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.smallTopic(1)
 		cl.put(topic, "a", someValue)
 		good := cl.backUp()
@@ -277,10 +273,7 @@ func TestFailingStoreFailsBackupWithCauseAndHarmsNothing(t *testing.T) {
 }
 
 func TestBackupOutlivesItsControllerAndLeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 3, store)
-		defer cl.end()
+	withProduction(t, 3, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.topic("orders", 3)
 		cl.awaitVoters(1, 2, 3)
 		cl.put(topic, "a", someValue)
@@ -306,10 +299,7 @@ func TestBackupOutlivesItsControllerAndLeaders(t *testing.T) {
 }
 
 func TestDamagedObjectStopsRestoreUntilItIsMendedAlsoAcrossPowerCuts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		topic := cl.smallTopic(1)
 		var last wire.Backup
 		for _, key := range []string{"a", "b", "c"} {
@@ -351,10 +341,7 @@ func TestDamagedObjectStopsRestoreUntilItIsMendedAlsoAcrossPowerCuts(t *testing.
 }
 
 func TestDeletingTopicGivesUpItsRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store)
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		cl.put(cl.smallTopic(1), "a", someValue)
 		source := cl.backUp()
 		store.Damage(store.Keys("production/data/")[0], -1)
@@ -372,10 +359,7 @@ func TestDeletingTopicGivesUpItsRestore(t *testing.T) {
 }
 
 func TestScheduleMakesAndExpiresBackups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := objectstest.NewMemory()
-		cl := startBackedUp(t, "production", 1, store, "backup.interval.ms", "10000")
-		defer cl.end()
+	withProduction(t, 1, func(t *testing.T, cl *cluster, store *objectstest.Memory) {
 		if time.Sleep(15 * time.Second); store.Requests(objectstest.Put) > 0 {
 			t.Error("a new cluster without topics has made a backup, want none")
 		}
@@ -396,7 +380,7 @@ func TestScheduleMakesAndExpiresBackups(t *testing.T) {
 		if _, err := cl.any().DeleteBackup(t.Context(), wire.BackupRef{ID: list.Backups[2].ID}); err != nil || cl.any().KnownBackups().Last != list.Backups[1] {
 			t.Errorf("last backup after the deletion of the newest = %+v, %v; want %+v", cl.any().KnownBackups().Last, err, list.Backups[1])
 		}
-	})
+	}, "backup.interval.ms", "10000")
 }
 
 func TestUsersAreRestoredOnlyWithTheirKey(t *testing.T) {

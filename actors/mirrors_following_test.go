@@ -16,6 +16,14 @@ func (cl *cluster) awaitOffsetsCopied() {
 	cl.awaitMirror("the offsets are copied", func(s *wire.MirrorStatus) bool { return s.OffsetsCopied.After(now) })
 }
 
+// failOverAt creates a mirror, and promotes it by force once it has copied the records below an offset.
+func (cl *cluster) failOverAt(end wire.Offset) {
+	cl.t.Helper()
+	cl.createMirror(wire.MirrorConfig{})
+	cl.awaitCopied(0, end)
+	cl.changeMirror(wire.MirrorForce)
+}
+
 func TestFrozenOffsetStaysInsideLogAndUncopiedOneIsNamed(t *testing.T) {
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		orders, unrelated := old.smallTopic(1), old.any().topic("unrelated", 1)
@@ -48,9 +56,7 @@ func TestOffsetFromBeforeWayBackSkipsNoReplacedRecord(t *testing.T) {
 	withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
 		orders := old.smallTopic(1)
 		old.putAll(orders, "a")
-		cl.createMirror(wire.MirrorConfig{})
-		cl.awaitCopied(0, 1)
-		cl.changeMirror(wire.MirrorForce)
+		cl.failOverAt(1)
 		old.putAll(orders, "lost also-lost")
 		old.commitAt("left-out", "orders", 3)
 		old.commitAt("readers", "orders", 3)
@@ -73,9 +79,7 @@ func TestConsumerDoesNotGetOffsetOfDrill(t *testing.T) {
 	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
 		old.putAll(old.smallTopic(1), "a b c")
 		old.commitAt("readers", "orders", 1)
-		cl.createMirror(wire.MirrorConfig{})
-		cl.awaitCopied(0, 3)
-		cl.changeMirror(wire.MirrorForce)
+		cl.failOverAt(3)
 		cl.commitAt("readers", "orders", 3)
 		cl.changeMirror(wire.MirrorDelete)
 		time.Sleep(time.Second) // virtual time

@@ -111,6 +111,22 @@ func (b *tierBed) expectOnDisk(id wire.BrokerID, start, end wire.Offset) {
 	}
 }
 
+// writeToTier writes batches, and waits until they have left the disk.
+func (b *tierBed) writeToTier(batches int) {
+	b.t.Helper()
+	b.enable()
+	b.write(batches)
+	b.offload()
+}
+
+// writeToBothTiers writes batches, and waits for an upload. All of them stay on the disk.
+func (b *tierBed) writeToBothTiers(batches int) {
+	b.t.Helper()
+	b.write(batches)
+	b.set("remote.storage.enable", "true")
+	b.await("the sealed segments are uploaded", func() bool { return b.head().End > 0 })
+}
+
 func TestUploadToLyingStoreIsRepeatedOnceStoreIsRight(t *testing.T) {
 	for name, lying := range map[string]func(objects.Store) objects.Store{
 		"web page":        func(objects.Store) objects.Store { return webPage{swallowing{objectstest.NewMemory(), ""}} },
@@ -155,9 +171,7 @@ func TestFirstUploadWaitsUntilBrokersShareStore(t *testing.T) {
 
 func TestLeaderKeepsRecordsThatStoreHasLostSinceTheirUpload(t *testing.T) {
 	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
-		b.write(12)
-		b.set("remote.storage.enable", "true")
-		b.await("the sealed segments are uploaded", func() bool { return b.head().End > 0 })
+		b.writeToBothTiers(12)
 		key := b.keys(".data")[0]
 		content := b.bucket.Remove(key)
 		b.enable()
@@ -183,9 +197,7 @@ func TestFollowerWithAnotherStoreNeitherFreesNorSkipsRecords(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTierBed(t, 2, c.replicas, func(_ *testing.T, b *tierBed) {
-				b.enable()
-				b.write(1)
-				b.offload()
+				b.writeToTier(1)
 				b.set("local.retention.bytes", "-2")
 				b.write(1)
 				time.Sleep(10 * time.Second) // for the follower's checkpoint
@@ -233,9 +245,7 @@ func TestUncleanLeaderKeepsItsLogUntilStoreShowsTier(t *testing.T) {
 
 func TestLogHasNoGapAfterTieringOffOnAndElection(t *testing.T) {
 	withTierBed(t, 2, onlyFirst, func(t *testing.T, b *tierBed) {
-		b.write(30)
-		b.set("remote.storage.enable", "true")
-		b.await("the sealed segments are uploaded", func() bool { return b.head().End > 0 })
+		b.writeToBothTiers(30)
 		b.move(1, 2)
 		b.inSync(b.orders, 1, 2)
 		start := b.logOn(2, b.orders).StartOffset()
@@ -254,9 +264,7 @@ func TestLogHasNoGapAfterTieringOffOnAndElection(t *testing.T) {
 
 func TestHistoryOutlastsLossOfOldestLocalSegment(t *testing.T) {
 	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
-		b.enable()
-		b.write(1)
-		b.offload()
+		b.writeToTier(1)
 		b.hang()
 		b.write(12)
 		time.Sleep(10 * time.Second) // for the checkpoint
@@ -295,9 +303,7 @@ func (b *tierBed) recoverToNow() (all []fetchedBatch) {
 	old := b.copyOfStoppedDisk(1)
 	b.start(1)
 	b.set("retention.ms", "-1")
-	b.enable()
-	b.write(10)
-	b.offload()
+	b.writeToTier(10)
 	all = b.readAll()
 	b.kill(1)
 	b.disks[1] = old
@@ -308,9 +314,7 @@ func (b *tierBed) recoverToNow() (all []fetchedBatch) {
 func TestRecoveredClusterWaitsWhileStoreIsEmpty(t *testing.T) {
 	for _, uploaded := range []int{0, 1} {
 		withTierBed(t, 1, onlyFirst, func(_ *testing.T, b *tierBed) {
-			b.enable()
-			b.write(uploaded)
-			b.offload()
+			b.writeToTier(uploaded)
 			want := b.recoverToNow()
 			m := b.startWith(1, objectstest.NewMemory())
 			b.awaitProblem(1, "no sign that this cluster has used it")
