@@ -22,7 +22,8 @@ type Broker struct {
 	SyncDelay time.Duration               // time for each sync
 	WrapFS    func(storage.FS) storage.FS // adds faults that faultfs lacks; may be nil
 
-	world *World
+	world  *World
+	mounts sync.Map // objects.Store by URL
 
 	mu      sync.Mutex
 	disk    *crashfs.FS // all data directories

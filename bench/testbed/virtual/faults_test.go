@@ -3,13 +3,11 @@
 package virtual_test
 
 import (
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
-	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 )
 
 // A fault begins on a broker, and lasts until mend is called. No mix of these faults may lose a record.
@@ -91,34 +89,6 @@ func (s *scenario) mendAll(mends []func(), pause time.Duration) {
 	for _, i := range s.rng.Perm(len(mends)) {
 		s.pause(pause)
 		mends[i]()
-	}
-}
-
-// disturbStores makes the stores slow, hang, fail, or lose their answers.
-func (s *scenario) disturbStores() (mend func()) {
-	how := pick(s.rng, "are slow", "hang", "are down", "lose their answers")
-	s.note("the stores %s", how)
-	unavailable := func(string, string) error { return errors.New("503 Service Unavailable") }
-	set := func(before, after objectstest.Fault) {
-		for _, url := range []string{tierURL, backupURL} {
-			s.Store(url).SetFault(before)
-			s.Store(url).SetFaultAfter(after)
-		}
-	}
-	mended := make(chan struct{})
-	switch how {
-	case "are slow":
-		set(func(string, string) error { time.Sleep(3 * time.Second); return nil }, nil)
-	case "hang":
-		set(func(string, string) error { <-mended; return nil }, nil)
-	case "are down":
-		set(unavailable, nil)
-	default:
-		set(nil, unavailable)
-	}
-	return func() {
-		set(nil, nil)
-		close(mended)
 	}
 }
 

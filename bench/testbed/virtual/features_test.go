@@ -166,10 +166,7 @@ func (f features) lastingTopics() []topic {
 func (s *scenario) startStandby() {
 	s.standby = s.NewCluster(1, features{}.settings())
 	s.standby.Found()
-	mirror := wire.MirrorConfig{Name: "standby", Source: virtual.Addresses(s.members)}
-	for _, t := range s.lastingTopics() {
-		mirror.Topics = append(mirror.Topics, t.name)
-	}
+	mirror := wire.MirrorConfig{Name: "standby", Source: virtual.Addresses(s.members), Topics: namesOf(s.lastingTopics())}
 	s.Must("create the mirror", func(ctx context.Context) error {
 		_, err := s.Connect(s.standby.Brokers...).CreateMirror(ctx, client.NewMirror{MirrorConfig: mirror})
 		return err

@@ -55,7 +55,7 @@ type backup struct {
 // beat is the usual time between two steps of a client.
 const beat = 700 * time.Millisecond
 
-func startLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
+func newLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 	l := &load{
 		World: w, features: f, began: time.Now(), addresses: virtual.Addresses(brokers),
 		consumed: map[string]records{}, committed: map[history.Place]int64{}, shareStart: map[history.Place]int64{},
@@ -65,7 +65,11 @@ func startLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 	l.judged.Recorder = l.recorder
 	l.writing, l.stopWriting = context.WithCancel(context.Background())
 	l.reading, l.stopReading = context.WithCancel(context.Background())
-	for _, t := range f.topics() {
+	return l
+}
+
+func (l *load) start() {
+	for _, t := range l.topics() {
 		if t.content != "" {
 			l.recorder.Topic(0, t.name, t.partitions, t.content)
 		}
@@ -76,22 +80,21 @@ func startLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 			l.startConsumer(t)
 		}
 	}
-	if f.Transactions {
+	if l.Transactions {
 		l.startTransactions()
 	}
-	if f.Groups {
+	if l.Groups {
 		l.startGroup()
 	}
-	if f.Shares {
+	if l.Shares {
 		l.startShareGroup()
 	}
-	if f.Compaction {
+	if l.Compaction {
 		l.startEraser()
 	}
-	if f.Backups {
+	if l.Backups {
 		l.startBackups()
 	}
-	return l
 }
 
 func (l *load) stop() {
@@ -268,15 +271,15 @@ func (l *load) startBackups() {
 	l.writers.Go(func() {
 		for i := 1; l.rest(l.writing); i++ {
 			if i%30 == 0 {
-				l.report("backup", l.backUp(l.writing, admin))
+				l.report("backup", l.backUp(l.writing, admin, client.NewBackup{}))
 			}
 		}
 	})
 }
 
-func (l *load) backUp(ctx context.Context, admin *client.Client) error {
+func (l *load) backUp(ctx context.Context, admin *client.Client, order client.NewBackup) error {
 	ordered := l.now()
-	number, err := admin.BeginBackup(ctx, client.NewBackup{})
+	number, err := admin.BeginBackup(ctx, order)
 	if err != nil {
 		return err
 	}

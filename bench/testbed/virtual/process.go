@@ -45,7 +45,7 @@ func newProcess(b *Broker) *process {
 		Dialer: p.sockets, SourceDialer: p.sockets.DialContext,
 		Listen: func(address string) (net.Listener, error) { return p.sockets.listen(address), nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
-			return mortalStore{b.world.Store(url), p.reach}, nil
+			return storeClient{b, url, p.reach}, nil
 		},
 	}
 	if b.WrapFS != nil {
@@ -92,25 +92,4 @@ func (p *process) Level() slog.Level {
 		return slog.LevelError + 1
 	}
 	return slog.LevelInfo
-}
-
-// mortalStore is a store that a dead process cannot change any more. Requests on their way still arrive.
-type mortalStore struct {
-	objects.Store
-
-	reach context.Context
-}
-
-func (s mortalStore) Put(ctx context.Context, key string, content []byte) error {
-	if err := s.reach.Err(); err != nil {
-		return err
-	}
-	return s.Store.Put(ctx, key, content)
-}
-
-func (s mortalStore) Delete(ctx context.Context, keys ...string) error {
-	if err := s.reach.Err(); err != nil {
-		return err
-	}
-	return s.Store.Delete(ctx, keys...)
 }

@@ -84,10 +84,14 @@ func (s *scenario) oneFaultyBroker() {
 	}
 }
 
-// faultyStores checks that clients at the ends of the logs do not depend on a store.
+// faultyStores checks that clients at the ends of the logs do not depend on a store. Often all brokers then start with the fault.
 func (s *scenario) faultyStores() {
 	defer s.disturbStores()()
 	s.expectProgress("progress", progressLimit+5*time.Second)
+	if s.oneIn(2) {
+		s.blackout()
+		s.pause(20 * time.Second)
+	}
 }
 
 // checkHonesty kills a second broker if any broker says that the cluster survives that. It prefers a voter.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
@@ -59,16 +60,29 @@ type scenario struct {
 	shelves map[*virtual.Broker]*shelf
 	excused sync.Map // keys: brokers whose process may end by itself
 	copies  []restoredCopy
+
+	misplaced []objects.Object // written to stores that were mounted by mistake
 }
 
 // play calls faults with a healthy cluster under load, and then checks safety.
 func play(t *testing.T, seed uint64, f features, faults func(*scenario)) {
 	virtual.Run(t, func(w *virtual.World) {
-		w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, f.Latency, 1<<28
-		s := &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rand.New(rand.NewPCG(0, seed)), shelves: map[*virtual.Broker]*shelf{}}
+		s := newScenario(w, f, rand.New(rand.NewPCG(0, seed)))
 		s.found()
-		s.load = startLoad(w, f, s.members)
+		var mend func()
+		if f.Tiering && s.oneIn(4) {
+			mend = s.fakeStores() // before their first use
+		}
+		s.createTopics()
+		if s.Standby {
+			s.startStandby()
+		}
+		s.load.start()
 		defer s.load.stop()
+		if mend != nil {
+			s.expectProgress("progress", progressLimit+5*time.Second)
+			mend()
+		}
 		s.awaitRecovery()
 		if faults(s); !s.T.Failed() {
 			s.awaitRecovery()
@@ -77,17 +91,19 @@ func play(t *testing.T, seed uint64, f features, faults func(*scenario)) {
 	})
 }
 
+func newScenario(w *virtual.World, f features, rng *rand.Rand) *scenario {
+	w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, f.Latency, 1<<28
+	return &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rng, shelves: map[*virtual.Broker]*shelf{}}
+}
+
+// found starts the brokers. The cluster has no topics yet, and the load no clients.
 func (s *scenario) found() {
 	s.note("%+v", s.features)
 	for range s.Size {
 		s.join()
 	}
-	s.admin = s.Connect(s.members...)
-	s.createTopics()
+	s.admin, s.load = s.Connect(s.members...), newLoad(s.World, s.features, s.members)
 	s.awaitHealthy()
-	if s.Standby {
-		s.startStandby()
-	}
 }
 
 func (s *scenario) awaitRecovery() {
@@ -102,7 +118,7 @@ func (s *scenario) awaitRecovery() {
 // playRound begins in a healthy cluster, and mends all faults that it causes.
 func (s *scenario) playRound() {
 	switch n := s.rng.IntN(100); {
-	case n < 3 && (s.Tiering || s.Backups):
+	case n < 8 && (s.Tiering || s.Backups):
 		s.faultyStores()
 	case n < 30:
 		s.oneFaultyBroker()
@@ -177,7 +193,7 @@ func (s *scenario) awaitHealthy() {
 			return fmt.Errorf("health: %q", health.Reasons)
 		}
 		cluster, describeErr := s.admin.DescribeCluster(ctx)
-		if err = cmp.Or(err, describeErr); err == nil && len(cluster.Voters) < 3 {
+		if err = cmp.Or(err, describeErr); err == nil && len(cluster.Voters) < min(3, s.Size) {
 			return fmt.Errorf("the voters are %+v", cluster.Voters)
 		}
 		return err

@@ -40,8 +40,12 @@ func (rs records) add(r *kgo.Record) {
 
 // of returns the records of one topic.
 func (rs records) of(topic string) records {
+	return rs.without(func(at position, _ record) bool { return at.Topic != topic })
+}
+
+func (rs records) without(unwanted func(position, record) bool) records {
 	some := maps.Clone(rs)
-	maps.DeleteFunc(some, func(at position, _ record) bool { return at.Topic != topic })
+	maps.DeleteFunc(some, unwanted)
 	return some
 }
 
@@ -90,27 +94,46 @@ func (l *load) acknowledged(topic string, wanted func(history.Send) bool) record
 	return acknowledged
 }
 
+// span is a half-open range of offsets.
+type span struct{ start, end int64 }
+
+func (s span) has(offset int64) bool { return s.start <= offset && offset < s.end }
+
+func namesOf(topics []topic) (names []string) {
+	for _, t := range topics {
+		names = append(names, t.name)
+	}
+	return names
+}
+
+// spans returns the offsets that the logs of topics have.
+func (s *scenario) spans(c *kgo.Client, topics ...topic) map[history.Place]span {
+	s.T.Helper()
+	spans := map[history.Place]span{}
+	s.Await("list the offsets", func(ctx context.Context) error {
+		starts, startErr := kadm.NewClient(c).ListStartOffsets(ctx, namesOf(topics)...)
+		ends, err := kadm.NewClient(c).ListEndOffsets(ctx, namesOf(topics)...)
+		clear(spans)
+		ends.Each(func(end kadm.ListedOffset) {
+			spans[history.Place{Topic: end.Topic, Partition: end.Partition}] = span{starts[end.Topic][end.Partition].Offset, end.Offset}
+		})
+		return cmp.Or(startErr, err, starts.Error(), ends.Error())
+	})
+	return spans
+}
+
 // read returns the committed records of topics, as a new consumer gets them.
 func (s *scenario) read(brokers []*virtual.Broker, topics ...topic) records {
 	s.T.Helper()
 	c := s.load.newClient(kgo.SeedBrokers(virtual.Addresses(brokers)...), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	defer c.Close()
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.name)
-	}
 	unread := map[history.Place]int64{} // ends of the partitions with further records
-	s.Await("list the end offsets", func(ctx context.Context) error {
-		ends, err := kadm.NewClient(c).ListEndOffsets(ctx, names...)
-		clear(unread)
-		ends.Each(func(end kadm.ListedOffset) {
-			if end.Offset > 0 {
-				unread[history.Place{Topic: end.Topic, Partition: end.Partition}] = end.Offset
-			}
-		})
-		return cmp.Or(err, ends.Error())
-	})
-	c.AddConsumeTopics(names...)
+	for place, log := range s.spans(c, topics...) {
+		if log.start < log.end {
+			unread[place] = log.end
+		}
+	}
+	c.AddConsumeTopics(namesOf(topics)...)
 	got := records{}
 	// The last offsets of a log may have expired. If they have not, the caller finds the records missing.
 	for silence := within(progressLimit); len(unread) > 0 && silence.Err() == nil; {

@@ -20,7 +20,6 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -58,6 +57,10 @@ func (s *scenario) checkSafety() {
 	for _, c := range s.copies {
 		s.checkCopy(c, final)
 	}
+	s.checkNoPanic()
+}
+
+func (s *scenario) checkNoPanic() {
 	for line := range strings.Lines(s.Log.Summary()) {
 		if strings.Contains(line, "actor panicked") {
 			s.T.Errorf("safety: %s", line)
@@ -77,8 +80,8 @@ func (s *scenario) checkFeaturesHaveActed() {
 			return nil
 		})
 	}
-	if len(s.load.acknowledged(tieredTopic, always)) > severalSegments && s.Store(tierURL).Requests(objectstest.Put) == 0 {
-		s.T.Error("no broker has uploaded a segment of the tiered topic")
+	if len(s.load.acknowledged(tieredTopic, always)) > severalSegments {
+		s.Await("tiering frees the disk", func(ctx context.Context) error { return s.hasFreed(ctx, tieredTopic) })
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -182,8 +184,13 @@ type restoredCopy struct {
 
 // anyBackup makes a backup, and returns this or an earlier one.
 func (s *scenario) anyBackup() (b backup) {
-	s.Await("make a backup", func(ctx context.Context) error { return s.load.backUp(ctx, s.admin) })
-	s.load.locked(func() { b = pick(s.rng, s.load.backups...) })
+	var order client.NewBackup
+	s.Await("make a backup", func(ctx context.Context) error {
+		err := s.load.backUp(ctx, s.admin, order)
+		order.Full = len(s.misplaced) > 0 && strings.Contains(fmt.Sprint(err), "create --full") // the advice for backups that are gone
+		return err
+	})
+	s.load.locked(func() { b = pick(s.rng, slices.DeleteFunc(slices.Clone(s.load.backups), s.isMisplaced)...) })
 	return b
 }
 
