@@ -133,8 +133,8 @@ func (s *mirrorSync) mayTakeOver(t *topic, source *SourceTopic) error {
 	switch {
 	case t.mirror.ReadOnly():
 		why = "mirror " + t.mirror.MirrorName + " has a topic with this name: exclude it from one of the mirrors"
-	case t.id != source.ID && (t.mirror == nil || t.mirror.SourceID != source.ID):
-		why = "this cluster has another topic with this name: delete that topic, or exclude it from the mirror"
+	case !mirror.SameOrigin(t.id, source.ID) && (t.mirror == nil || t.mirror.SourceID != source.ID):
+		why = "this cluster has another topic with this name: save what you need and delete that topic, or exclude it from the mirror"
 	case !s.mirror.Reverse:
 		why = "this cluster has the same topic, and clients can write it: give --reverse to make it follow the source"
 	case t.tiered() || s.img.restore.has(t):
@@ -155,11 +155,7 @@ func (s *mirrorSync) create(source *SourceTopic) error {
 	if err != nil {
 		return err
 	}
-	id := source.ID
-	if s.img.WasDeleted(id) { // a broker that returns would take its log of the deleted topic for one of the new topic
-		id = wire.TopicID{}
-	}
-	created := s.creation.topic(source.Name, id, s.settings(nil, source), assignment)
+	created := s.creation.topic(source.Name, mirror.CopyID(source.ID, s.img.WasDeleted), s.settings(nil, source), assignment)
 	s.records = append(s.records, created)
 	t := &topic{number: created.Topic}
 	s.begin(t, source)

@@ -7,6 +7,7 @@
 //	compare.go     how a cursor compares its log with the source; search.go finds the last batch that both have
 //	mirror.go      a mirror, and what it selects
 //	topic.go       the state of a mirrored topic, and what its replicas do differently
+//	lineage.go     the id of a topic that is copied again
 //	offsets.go     where a group continues with an offset from before the promotion
 //	access.go      which ACLs follow once some topics are promoted
 //	settings.go    the settings of topics that follow
