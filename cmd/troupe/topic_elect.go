@@ -76,6 +76,10 @@ records. Records that the new leader does not have are lost, even if consumers h
 
 // confirmUnclean names the replicas that an unclean election would ignore, and asks for confirmation.
 func confirmUnclean(ctx context.Context, std streams, bootstrap string, yes bool, names []string, partitions []int32) error {
+	const warning = "Records that the new leaders do not have will be lost."
+	if err := requireTerminal(std, yes, warning); err != nil {
+		return err
+	}
 	err := withClient(ctx, bootstrap, func(ctx context.Context, c *client.Client) error {
 		topics, _ := c.DescribeTopics(ctx, names...) // the election reports unknown topics, and needs no right to describe them
 		_, err := fmt.Fprint(std.err, ignoredReplicas(topics, partitions))
@@ -84,7 +88,7 @@ func confirmUnclean(ctx context.Context, std streams, bootstrap string, yes bool
 	if err != nil {
 		return err
 	}
-	return confirm(ctx, std, yes, "Records that the new leaders do not have will be lost.")
+	return confirm(ctx, std, yes, warning)
 }
 
 // ignoredReplicas returns a line for each broker with an offline replica of a partition that has no leader.
