@@ -102,6 +102,7 @@ const operations = {
     member = clientFor(request).consumer({
       groupId: group, sessionTimeout: 6000, heartbeatInterval: 500, rebalanceTimeout: 20000, maxWaitTimeInMs: 100,
     })
+    member.on(member.events.CRASH, ({ payload }) => { if (!payload.restart) failure = payload.error })
     await member.connect()
     await member.subscribe({ topics: [request.topic], fromBeginning: true })
     member.run({ // without await, because run() returns only after the rebalance
