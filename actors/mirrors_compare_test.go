@@ -2,6 +2,7 @@ package actors
 
 import (
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -36,6 +37,29 @@ func TestWayBackToEmptiedPartitionStopsUntilItsRestart(t *testing.T) {
 		old.awaitCopied(0, 3)
 		old.expectVisible("orders", "0[ 0:a 1:b 2:c ]3")
 	})
+}
+
+func TestRecordsThatDrillHasDeletedStopPartitionUnlessTheyHaveExpired(t *testing.T) {
+	for _, tc := range []struct {
+		key, value string
+		start      wire.Offset
+	}{{"retention.ms", "3600000", 0}, {"retention.ms", "5000", 1}, {"retention.bytes", "100000", 0}, {"retention.bytes", "10", 1}} {
+		withTwoClusters(t, 1, func(_ *testing.T, old, cl *cluster) {
+			orders := old.smallTopic(1, tc.key, tc.value)
+			old.putAll(orders, "a")
+			time.Sleep(4 * time.Second) // virtual time
+			old.putAll(orders, "b")
+			cl.copyAndLeave(2, wire.MirrorForce)
+			time.Sleep(time.Second) // virtual time
+			cl.deleteBelow(orders, 1)
+			if cl.createMirror(wire.MirrorConfig{Reverse: true}); tc.start == 0 {
+				cl.awaitStopped("has deleted the offsets 0 to 0")
+				cl.changeMirror(wire.MirrorRestart)
+			}
+			cl.awaitCopied(tc.start, 2)
+			cl.awaitOrders("missing offsets are named", func(p *wire.MirroredPartition) bool { return p.Unverified.End == tc.start })
+		})
+	}
 }
 
 func TestOffsetsToSaveIncludeTransactionThatFailoverHasAborted(t *testing.T) {

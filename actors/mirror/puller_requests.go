@@ -71,7 +71,7 @@ func (one *pull) task() task {
 			return task{}
 		}
 		return task{kind: taskSearch}
-	case mirror.Comparing, mirror.Searching, mirror.Copying:
+	case mirror.Comparing, mirror.Searching, mirror.Dating, mirror.Copying:
 		return task{taskFetch, leader}
 	case mirror.Bounding:
 		return task{taskBound, leader}
@@ -125,7 +125,7 @@ func (p *puller) begin(t task, l *lane, now time.Time) {
 	var run request
 	switch t.kind {
 	case taskRead:
-		run = readLogs(pulls)
+		run = readLogs(pulls, now)
 	case taskSearch:
 		run = searchLogs(pulls)
 	case taskLocate:
@@ -160,12 +160,12 @@ func failing(err error) func(int, *pull) mirror.Effects {
 var errNotLeading = errors.New("the replica in this cluster does not lead yet")
 
 // readLogs reads where the local logs end.
-func readLogs(pulls []*pull) request {
+func readLogs(pulls []*pull, now time.Time) request {
 	return func(context.Context, Source) func(int, *pull) mirror.Effects {
 		logs, errs := make([]mirror.Log, len(pulls)), make([]error, len(pulls))
 		for i, one := range pulls {
 			if view := one.view(); view != nil {
-				logs[i], errs[i] = view.MirrorLog()
+				logs[i], errs[i] = view.MirrorLog(now)
 			} else {
 				errs[i] = errNotLeading
 			}

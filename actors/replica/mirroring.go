@@ -23,10 +23,18 @@ type mirrorStart struct {
 type orphansTick struct{}
 
 // MirrorLog describes a leader's log for a mirror.Cursor. It reads the disk.
-func (v *LeaderView) MirrorLog() (mirror.Log, error) {
+func (v *LeaderView) MirrorLog(now time.Time) (mirror.Log, error) {
 	log := mirror.Log{LeaderEpoch: v.LeaderEpoch, Start: v.Log.StartOffset(), End: v.Log.EndOffset()}
 	if log.Start == log.End {
 		return log, nil
+	}
+	config := v.Log.Config()
+	if config.Delete && config.RetentionAge >= 0 {
+		log.ExpiredBelow = now.Add(-config.RetentionAge).UnixMilli()
+	}
+	if config.Delete && config.RetentionBytes >= 0 {
+		size, _, err := v.Log.SizeBetween(log.Start, log.End)
+		log.Full = err == nil && size >= config.RetentionBytes
 	}
 	batch, _, _, err := v.Log.ReadBuffer(log.End-1, log.End, 1)
 	if batch == nil {

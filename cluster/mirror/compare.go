@@ -13,6 +13,8 @@ import (
 //	Comparing --the same last batch-----------------------> Copying
 //	    '--> Reading <--> Searching --> Tracing --+-------> Copying, with unverified offsets
 //	                                              '-------> Ended, with the offsets to save
+//
+// Before a reverse mirror copies its first batch, the step Dating looks at the records that only the source still has.
 
 // takenOver reports whether the log is as a reverse mirror has found it, and has not caught up since.
 func (c *Cursor) takenOver() bool {
@@ -99,6 +101,25 @@ func (c *Cursor) missing(sourceStart wire.Offset) wire.OffsetRange {
 		sourceStart = max(sourceStart, c.state.RestartOffset)
 	}
 	return wire.OffsetRange{Start: sourceStart, End: c.log.Start}
+}
+
+// needsDating reports whether this cluster may have deleted records too early, while its clients could change the topic. The
+// clusters have different segments, so retention alone also gives them different log starts.
+func (c *Cursor) needsDating(sourceStart wire.Offset) bool {
+	return c.takenOver() && !c.dated && !c.log.Full && max(sourceStart, c.state.RestartOffset) < c.log.Start
+}
+
+// date stops the partition unless the source's batch before the log start has expired. A log cannot grow at its start.
+func (c *Cursor) date(a *Fetched) Effects {
+	if len(a.Batches) < record.HeaderBytes {
+		return Effects{} // other partitions have filled the answer
+	}
+	if h, err := record.ParseHeader(a.Batches); err == nil && 0 <= h.MaxTimestamp && h.MaxTimestamp < c.log.ExpiredBelow {
+		c.step, c.dated = Copying, true
+		return Effects{}
+	}
+	return c.stop(false, "this cluster has deleted the %s, which the source still keeps: copy the partition again with \"troupe mirror restart\"",
+		c.missing(a.Start))
 }
 
 // lastIsGone begins a search, since the source has compacted or deleted the last local batch.

@@ -123,7 +123,6 @@ func TestOffsetsThatCannotBeComparedNeverCountAsEqual(t *testing.T) {
 		"back, compacted promotion":        {back, "a . c", "a | x . z", "compaction, within the offsets 1 to 2", ""},
 		"drill":                            {drill, "a b |", "a b z", "", ""},
 		"drill, compacted":                 {drill, "a b |", "_ . z", "", "offsets 0 to 1"},
-		"drill, deleted beginning":         {drill, "- b |", "a b z", "", "offsets 0 to 0"},
 		"drill, all compacted":             {drill, "a b |", ".. z", "", "offsets 0 to 1"},
 		"drill, source promoted too":       {drill, "a b |", "| .. z", "compaction, within the offsets 0 to 1", ""},
 		"back, only headers":               {back, "a b", "_ . | z", "", "offsets 0 to 1"},
@@ -138,6 +137,27 @@ func TestOffsetsThatCannotBeComparedNeverCountAsEqual(t *testing.T) {
 			unverified = r.String()
 		}
 		equal(t, name+": unverified", unverified, tc.unverified)
+	}
+}
+
+func TestReverseCursorStopsForDeletedBeginningThatRetentionWouldKeep(t *testing.T) {
+	for name, tc := range map[string]struct {
+		full         bool
+		expiredBelow int64 // all records have the timestamp 1
+		restart      wire.Offset
+		stop         string
+	}{
+		"no retention": {stop: "has deleted the offsets 0 to 1"},
+		"not expired":  {expiredBelow: 1, stop: "has deleted the offsets 0 to 1"},
+		"expired":      {expiredBelow: 2},
+		"too large":    {full: true},
+		"given up":     {restart: 2},
+	} {
+		here := draw(localEpoch, "-- c |")
+		here.Full, here.ExpiredBelow = tc.full, tc.expiredBelow
+		c, e, _ := compareLogs(t, Partition{OwnBelow: 9000, RestartOffset: tc.restart}, here, draw(sourceEpoch, "a b c z"))
+		says(t, name+": stop", e.Stop.Why, tc.stop)
+		equal(t, name+": named as unverified", report(c, 0).Unverified == wire.OffsetRange{End: 2}, tc.stop == "")
 	}
 }
 

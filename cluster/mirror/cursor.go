@@ -14,6 +14,10 @@ type Log struct {
 	LeaderEpoch wire.LeaderEpoch // in which the replica leads
 	Start, End  wire.Offset
 	Last        *record.Header // of the batch before End; nil if the log has no records
+
+	// The topic's retention allows the deletion of a batch before Start if the log is full, or if the batch is old enough.
+	Full         bool  // the log has retention.bytes
+	ExpiredBelow int64 // timestamp in milliseconds; 0 without retention.ms
 }
 
 // Step is what a Cursor needs next.
@@ -27,6 +31,7 @@ const (
 	Reading               // local batches, for Read
 	Searching             // the answer to Fetch, which asks for the same offsets
 	Tracing               // the local transactions, for Traced
+	Dating                // the answer to Fetch, which asks for the batch before the log start
 	Copying               // the answer to Fetch, which asks for the next batches
 	Bounding              // the source's offsets, for Bounded
 	Ended                 // nothing: the cursor has asked for a stop or a restart
@@ -41,6 +46,7 @@ type Cursor struct {
 	step  Step
 
 	search *search // in the steps Reading, Searching and Tracing
+	dated  bool    // the step Dating has found an expired batch
 
 	lastEpoch wire.LeaderEpoch // source's leader epoch of the last batch, or NoEpoch
 	noEpochs  bool             // the source may not know that epoch
@@ -118,13 +124,15 @@ func (c *Cursor) Locate(s *Survey) Effects {
 	return Effects{}
 }
 
-// Fetch returns the next request in the steps Comparing, Searching and Copying.
+// Fetch returns the next request in the steps Comparing, Searching, Dating and Copying.
 func (c *Cursor) Fetch() Fetch {
 	switch c.step {
 	case Comparing:
 		return Fetch{Place: c.place, Offset: c.log.End - 1, LastEpoch: c.epochToAsk(), MaxBytes: int32(c.log.Last.Size())}
 	case Searching:
 		return Fetch{Place: c.place, Offset: c.search.next, LastEpoch: wire.NoEpoch, MaxBytes: int32(max(SearchBytes, c.search.local[0].Size()))}
+	case Dating:
+		return Fetch{Place: c.place, Offset: c.log.Start - 1, LastEpoch: wire.NoEpoch, MaxBytes: PartitionBytes}
 	default:
 		return Fetch{Place: c.place, Offset: c.log.End, LastEpoch: c.epochToAsk(), MaxBytes: PartitionBytes}
 	}
@@ -136,7 +144,7 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 	switch {
 	case c.step == Searching:
 		return c.searched(a)
-	case errors.Is(a.Err, wire.OffsetOutOfRange):
+	case errors.Is(a.Err, wire.OffsetOutOfRange) && c.step != Dating:
 		c.step = Bounding
 		return Effects{}
 	case a.Err != nil:
@@ -149,10 +157,15 @@ func (c *Cursor) Fetched(a *Fetched, sent, now time.Time, deleteRetention time.D
 		return Effects{}
 	case c.step == Comparing:
 		return c.compareLast(a)
+	case c.step == Dating:
+		return c.date(a)
 	case c.log.Last == nil:
 		if effects, ok := c.compareEmpty(a.Start); !ok {
 			return effects
 		}
+	case c.needsDating(a.Start):
+		c.step = Dating
+		return Effects{}
 	}
 	c.compared, c.shortAt, c.sourceStart, c.sourceEnd = c.place.Leader.LeaderEpoch, time.Time{}, a.Start, a.End
 	c.lag.observe(Mark{At: sent, End: a.End})
@@ -255,7 +268,7 @@ func (c *Cursor) Committed(highWatermark wire.Offset) (start wire.Offset) {
 // Describe sets what the cursor knows of the source in a report.
 func (c *Cursor) Describe(p *wire.PulledPartition, now time.Time) {
 	p.SourceEnd, p.Compared, p.Unverified = c.sourceEnd, c.compared, c.state.Unverified
-	if c.state.OwnBelow > 0 && c.compared != wire.NoEpoch { // this cluster may have deleted records while it could write the topic
+	if c.state.OwnBelow > 0 && c.compared != wire.NoEpoch { // retention may have been faster here than at the source
 		p.Unverified = p.Unverified.Cover(c.missing(c.sourceStart))
 	}
 	p.Behind, p.FirstCopy = max(now.Sub(c.lag.reached.since(c.began)), 0), c.lag.reached.At.IsZero()
