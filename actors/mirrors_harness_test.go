@@ -145,6 +145,9 @@ func (s *clusterSource) Offsets(ctx context.Context, ids []wire.GroupID, _ bool)
 }
 
 func (s *clusterSource) ACLs(context.Context) ([]wire.ACL, error) {
+	if s.stalled.Load() {
+		return nil, errSourceDown
+	}
 	if s.invalidACL.Load() {
 		return []wire.ACL{{Name: "orders"}}, nil
 	}

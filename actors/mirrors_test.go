@@ -382,7 +382,16 @@ func TestACLsAndQuotasFollowUntilPromotionBegins(t *testing.T) {
 			return slices.Equal(acls, []wire.ACL{acl}) && len(cl.any().DescribeQuotas(wire.QuotaFilter{})) == 1
 		}
 		cl.await("the ACL and the quota are copied", copied)
+		cl.source.stalled.Store(true)
+		if err := cl.any().ChangeMirror(t.Context(), wire.ChangeMirror{Name: "m", Action: wire.MirrorPromote}); err == nil {
+			t.Error("the topics hold although the source's ACLs cannot be read, want an error")
+		}
+		cl.source.stalled.Store(false)
+		acl.Principal = "User:successor"
+		old.any().DeleteACLs(t.Context(), []wire.ACLFilter{wire.EveryACL})
+		old.any().CreateACLs(t.Context(), []wire.ACL{acl})
 		cl.changeMirror(wire.MirrorPromote)
+		cl.await("the last change before the promotion is copied", copied)
 		old.any().DeleteACLs(t.Context(), []wire.ACLFilter{wire.EveryACL})
 		if time.Sleep(12 * time.Second); !copied() { // virtual time
 			t.Error("the producer has lost its ACL in both clusters, want only at the source")

@@ -84,6 +84,9 @@ func (ms *Mirrors) Change(ctx context.Context, q wire.ChangeMirror) error {
 	m, err := ms.Sys.Image.Load().MirrorByName(q.Name)
 	if err == nil && q.Action == wire.MirrorPromote && m.State == wire.MirrorFollowing {
 		err = ms.checkHold(ctx, m, len(q.Topics) == 0)
+		if err == nil {
+			err = ms.copyLastAccess(ctx, m)
+		}
 	}
 	if err != nil {
 		return err

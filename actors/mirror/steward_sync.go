@@ -2,11 +2,13 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // syncPartitions is the number of partitions after which a SyncMirror takes no more topics.
@@ -55,7 +57,6 @@ func (s *steward) copyAccess(ctx context.Context, source Source) []string {
 	}
 	command, err := readAccess(ctx, source, s.mirror)
 	if err == nil {
-		command.MirrorVersion = s.version
 		err = s.Controller.AskForError(ctx, command)
 	}
 	if err != nil {
@@ -64,7 +65,30 @@ func (s *steward) copyAccess(ctx context.Context, source Source) []string {
 	return nil
 }
 
+// copyLastAccess copies the ACLs and quotas before a hold, after which they no longer follow.
+func (ms *Mirrors) copyLastAccess(ctx context.Context, m *mirror.Mirror) error {
+	if !m.CopiesAccess() || m.Paused {
+		return nil
+	}
+	source, err := ms.source(m.ID)
+	if err != nil {
+		return err
+	}
+	reading, cancel := context.WithTimeout(ctx, sourcePatience)
+	defer cancel()
+	command, err := readAccess(reading, source, m)
+	if err != nil {
+		return wire.Errorf(wire.InvalidRequest,
+			"the ACLs or quotas of the source cannot be read: %s; try again, or replace the mirror without --acls and --quotas", mirror.Text(err))
+	}
+	if err := ms.Controller.AskForError(ctx, command); !errors.Is(err, wire.InvalidRequest) {
+		return err
+	}
+	return nil // the remaining differences are problems in the status, and the operator may want them
+}
+
 func readAccess(ctx context.Context, source Source, m *mirror.Mirror) (c metadata.CopyAccess, err error) {
+	c.MirrorVersion = metadata.MirrorVersion{ID: m.ID, Version: m.Version}
 	if m.ACLs {
 		if c.ACLs, err = source.ACLs(ctx); err != nil {
 			return c, err
