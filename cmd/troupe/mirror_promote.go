@@ -41,8 +41,7 @@ func newMirrorPromote(std streams, bootstrap *string) *cobra.Command {
 		Short: "Make mirrored topics writable, once everything is copied",
 		Long: `Promote makes some or all topics of a mirror ordinary topics. This cannot be undone. First the topics hold: producers
 that have moved here wait and retry. When the command says "ready", stop the producers at the source, or move them. Once
-the source has got no record for 4 seconds and everything is copied, the topics become writable
-together. No record is lost.
+the source has been quiet for 4 seconds and everything is copied, the topics become writable together, without a loss.
 
 The brokers do the work, so the hold goes on after Ctrl-C and after --timeout. --cancel ends it. After a promotion
 without TOPIC, the mirror adds no more topics.
@@ -109,6 +108,10 @@ func (p *promotion) obstacle(m *client.MirrorStatus) error {
 func (p *promotion) planned(ctx context.Context, c *client.Client, m *client.MirrorStatus) error {
 	if err := p.obstacle(m); err != nil {
 		return errors.Join(err, errors.New("nothing was changed"))
+	}
+	// The status forgets the problems of ACLs with the hold, and the unverified offsets with the promotion.
+	for _, line := range slices.Concat(m.Problems, unverifiedOffsets(readOnlyTopics(m, p.topics))) {
+		note(ctx, "before the promotion: %s", line)
 	}
 	if err := p.change(ctx, c, wire.MirrorPromote); err != nil {
 		return fmt.Errorf("%w; \"troupe mirror status\" shows whether the topics hold", err)
@@ -217,7 +220,7 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 	}
 	remarks = slices.Concat(remarks, labelled("first copy not done", joinNames(unfinished)),
 		labelled("group offsets", offsetsAge(m, p.std.now())+"; groups repeat what they have read after the copied offsets"),
-		labelled("may skip records", uncopiedGroups(m)...),
+		labelled("may skip records", uncopiedGroups(m)...), labelled("unverified", unverifiedOffsets(topics)...),
 		labelled("stopped", partitionProblems(topics, true)...), labelled("problem", m.Problems...))
 	if err := writeTables(p.std.out, losses, table{rows: remarks}); err != nil {
 		return err

@@ -67,14 +67,13 @@ func mirrorTables(mirrors []client.MirrorStatus, now time.Time) (tables []table)
 		topics := table{header: []string{"TOPIC", "STATE", "PARTITIONS", "LAG", "BEHIND", "FIRST COPY"}}
 		groups := table{header: []string{"GROUP", "OFFSETS", "COPIED", "PENDING", "MOVED"}}
 		remarks := slices.Concat(labelled("problem", m.Problems...), labelled("stopped", partitionProblems(m.Mirrored, true)...),
-			labelled("retrying", partitionProblems(m.Mirrored, false)...))
+			labelled("retrying", partitionProblems(m.Mirrored, false)...), labelled("unverified", unverifiedOffsets(m.Mirrored)...))
 		for _, t := range m.Mirrored {
 			topics.rows = append(topics.rows, mirroredRow(&t))
 			if n := t.Totals().Skipped; n > 0 {
 				skipped := fmt.Sprintf("%s: %s, deleted by the source before the copy", t.Name, plural(n, "offset"))
 				remarks = append(remarks, []string{"skipped", skipped})
 			}
-			remarks = append(remarks, labelled("unverified", unverifiedOffsets(&t)...)...)
 		}
 		for _, g := range m.Offsets {
 			groups.rows = append(groups.rows,
@@ -89,11 +88,13 @@ func mirrorTables(mirrors []client.MirrorStatus, now time.Time) (tables []table)
 }
 
 // unverifiedOffsets returns a line for each partition with offsets that could not be compared.
-func unverifiedOffsets(t *wire.MirroredTopic) (lines []string) {
-	for number, p := range t.Partitions {
-		if !p.Unverified.Empty() {
-			lines = append(lines, fmt.Sprintf("%s/%d: the %s may differ from the source: retention or compaction has removed the records to compare",
-				t.Name, number, p.Unverified))
+func unverifiedOffsets(topics []wire.MirroredTopic) (lines []string) {
+	for _, t := range topics {
+		for number, p := range t.Partitions {
+			if !p.Unverified.Empty() {
+				lines = append(lines, fmt.Sprintf("%s/%d: the %s may differ from the source: retention or compaction has removed the records to compare",
+					t.Name, number, p.Unverified))
+			}
 		}
 	}
 	return lines

@@ -244,6 +244,14 @@ func TestForcedPromotionNamesGroupsWithoutCopiedOffset(t *testing.T) {
 	}
 }
 
+func TestPromotionShowsUnverifiedOffsetsAndEarlierProblems(t *testing.T) {
+	m := oldMirror(wire.MirrorFollowing, wire.MirroredPartition{Unverified: wire.OffsetRange{Start: 5, End: 9}})
+	m.Problems = []string{"no ACL follows"}
+	_, b := serveMirror(t, wire.MirrorPlan{}, m, oldMirror(wire.MirrorPromoted))
+	b.expect(exitUsage, "unverified orders/0: the offsets 5 to 8", "give --yes", "", "mirror", "promote", "old", "--force")
+	b.expect(exitDone, "promoted 2 topics", "no ACL follows\ntroupe: before the promotion: orders/0: the offsets 5 to 8", "", "mirror", "promote", "old")
+}
+
 func TestForcedPromotionShowsLossBeforeItAsks(t *testing.T) {
 	m := oldMirror(wire.MirrorFollowing, wire.MirroredPartition{SourceEnd: wire.NoOffset, FirstCopy: true},
 		wire.MirroredPartition{End: 3, SourceEnd: 10, Behind: time.Minute, OpenTransactions: 2})

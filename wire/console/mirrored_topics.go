@@ -11,7 +11,8 @@ import (
 type mirroredRow struct {
 	*wire.MirroredTopic
 	wire.MirrorTotals
-	Waiting int // partitions with a problem that can end by itself
+	Waiting    int // partitions with a problem that can end by itself
+	Unverified int // partitions with offsets that could not be compared
 }
 
 var mirroredColumns = []column[mirroredRow]{
@@ -36,6 +37,9 @@ func mirroredRows(topics []wire.MirroredTopic) []*mirroredRow {
 		for _, p := range topics[i].Partitions {
 			if p.Problem != "" && !p.Stopped {
 				rows[i].Waiting++
+			}
+			if !p.Unverified.Empty() {
+				rows[i].Unverified++
 			}
 		}
 	}
@@ -63,6 +67,8 @@ func mirrorSummary(m *wire.MirrorStatus, rows []*mirroredRow) (summary, class st
 		return "The mirror is behind its source.", "warn"
 	case some(func(t *mirroredRow) bool { return t.FirstCopy > 0 }):
 		return "The first copy is running.", "good"
+	case some(func(t *mirroredRow) bool { return t.Unverified > 0 }):
+		return `The mirror follows its source. Some offsets could not be compared: "troupe mirror status" names them.`, "good"
 	}
 	return "The mirror follows its source.", "good"
 }

@@ -53,7 +53,7 @@ func sampleMirrors() []wire.MirrorStatus {
 		ClusterID:    evilName, Problems: []string{"denied " + evilName}, Waiting: "busy " + evilName, OffsetsCopied: time.Unix(1e9, 0),
 		Mirrored: []wire.MirroredTopic{
 			following("clicks", wire.MirroredPartition{Start: 100, End: 400, SourceEnd: 1300, Behind: 45 * time.Second, FirstCopy: true, Skipped: 77}),
-			following("mails", leaderless, wire.MirroredPartition{SourceEnd: 8}),
+			following("mails", leaderless, wire.MirroredPartition{SourceEnd: 8, Unverified: wire.OffsetRange{End: 3}}),
 			following("orders", slices.Repeat([]wire.MirroredPartition{lost}, 7)...),
 			{Name: "users", State: wire.MirrorPromoted},
 		},
@@ -79,7 +79,7 @@ func TestMirrorPagesShowLagProgressCausesAndGroupsAsText(t *testing.T) {
 		"/mirrors": {
 			"Mirror old", `href="/mirrors/standby"`, "kafka1:9092", "Sep 9 01:46:40", "denied " + evil, "waits: busy " + evil,
 			">900<", ">45\u00a0s<", " 25&nbsp;%", ">77<", ">at least 8<", ">not done<", ">unknown<", ">promoted<", ">7 stopped<",
-			"orders/3, orders/4 and 2 more", "Stopped:</span> lost " + evil, ">mails/0<", "Waiting:</span> no leader",
+			"orders/3, orders/4 and 2 more", "Stopped:</span> lost " + evil, ">mails/0<", "Waiting:</span> no leader", ">1 unverified<",
 		},
 		"/mirrors/old/groups": {"denied " + evil, "may be incomplete", `billing</a></td><td class="n">1</td><td class="n">2</td><td class="n">3</td>`},
 		"/mirrors/standby":    {"troupe mirror resume standby", "has no topics"},
@@ -151,6 +151,7 @@ func TestMirrorSummaryNamesMostImportantFact(t *testing.T) {
 		{wire.MirrorStatus{Mirrored: with(wire.MirroredPartition{Behind: time.Hour})}, "behind", "warn"},
 		{wire.MirrorStatus{Mirrored: with(wire.MirroredPartition{Behind: time.Hour, FirstCopy: true})}, "first copy", "good"},
 		{wire.MirrorStatus{Mirrored: with(wire.MirroredPartition{Behind: time.Second})}, "follows", "good"},
+		{wire.MirrorStatus{Mirrored: with(wire.MirroredPartition{Unverified: wire.OffsetRange{End: 3}})}, "not be compared", "good"},
 	} {
 		if got, class := mirrorSummary(&c.mirror, mirroredRows(c.mirror.Mirrored)); !strings.Contains(got, c.want) || class != c.class {
 			t.Errorf("summary of %+v = %q (%s), want one with %q (%s)", c.mirror, got, class, c.want, c.class)
