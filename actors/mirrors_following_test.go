@@ -161,3 +161,25 @@ func TestPromotedTopicIsNoProblemOnceSecondMirrorFollowsIt(t *testing.T) {
 		})
 	})
 }
+
+func TestReplacedMirrorTakesBackTopicAfterEachTrial(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders := old.smallTopic(1)
+		cl.createMirror(wire.MirrorConfig{})
+		for i, trial := range []struct {
+			promotion wire.MirrorAction
+			reverse   []bool // of each replacement that the status advises
+		}{{wire.MirrorPromote, []bool{true}}, {wire.MirrorForce, []bool{true}}, {wire.MirrorPromote, []bool{false, true}}} {
+			cl.changeMirror(trial.promotion, "orders")
+			cl.awaitMirror("the topic is promoted", func(s *wire.MirrorStatus) bool { return s.Mirrored[0].State == wire.MirrorPromoted })
+			old.putAll(orders, "x")
+			for _, reverse := range trial.reverse {
+				config := wire.MirrorConfig{Name: "m", Source: []string{"source:9092"}, Reverse: reverse}
+				if _, err := cl.any().CreateMirror(t.Context(), wire.CreateMirror{MirrorConfig: config, Replace: true}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			cl.awaitCopied(0, wire.Offset(i+1))
+		}
+	})
+}

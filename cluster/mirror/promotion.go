@@ -137,7 +137,10 @@ func incomplete(state *Partition, s *SourcePartition, p *wire.PulledPartition) s
 // the mirrors with this source.
 func (m *Mirror) Unfollowed(topics []Local, s *Survey) (problems []string) {
 	const replace = `"troupe mirror create --replace"`
-	named := byName(topics)
+	named, again := byName(topics), replace+" with --reverse"
+	if m.Reverse { // a repeated --reverse does not undo a planned promotion
+		again = replace + " first without --reverse, and then with it"
+	}
 	for _, source := range s.Topics {
 		var why string
 		switch t := named[source.Name]; {
@@ -145,6 +148,9 @@ func (m *Mirror) Unfollowed(topics []Local, s *Survey) (problems []string) {
 		case t.Topic != nil && !t.Promoted.IsZero() && Grown(t, s) > 0:
 			why = fmt.Sprintf("has got %d more offsets at the source since its promotion, and they are not copied: "+
 				"stop the producers there, or delete this mirror if the source now follows this cluster", Grown(t, s))
+			if m.Covers(source.Name) {
+				why += "; if the promotion was a trial, run " + again
+			}
 		case !m.Covers(source.Name):
 		case t.Topic == nil:
 			why = "is not copied, because it was promoted and then deleted here: " + replace + " copies it again, unless you exclude it"

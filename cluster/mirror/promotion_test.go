@@ -99,6 +99,8 @@ func TestPromotedTopicThatSourceStillUsesIsNamed(t *testing.T) {
 	}{
 		{func(s *scene) { s.source.End = 12 }, ""},
 		{func(*scene) {}, "has got 8 more offsets"},
+		{func(*scene) {}, `trial, run "troupe mirror create --replace" with --reverse`},
+		{func(s *scene) { s.mirror.Reverse = true }, "first without --reverse"},
 		{func(s *scene) { s.promote(time.Time{}) }, "promoted by force"},
 		{func(s *scene) { s.survey.Topics[0].ID = localID }, "created again"},
 		{func(s *scene) { s.topics = nil }, "deleted here"},

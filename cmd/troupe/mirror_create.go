@@ -38,7 +38,8 @@ not begin with two underscores. --dry-run exits with 1 if a permission is missin
 		Example: `  troupe mirror create old --source kafka1:9092
   troupe mirror create old --source-config client.properties --acls --quotas --dry-run
   troupe mirror create shop --source kafka1:9092 --topics 'orders*,payments' --exclude-groups 'console-*'
-  troupe mirror create back --source standby1:9092 --reverse    # on the old cluster, after a failover`,
+  troupe mirror create back --source standby1:9092 --reverse    # on the old cluster, after a failover
+  troupe mirror create primary --source primary1:9092 --reverse --replace    # after a drill with some topics`,
 		Args: exactly("NAME"),
 
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -53,7 +54,7 @@ not begin with two underscores. --dry-run exits with 1 if a permission is missin
 	set.BoolVar(&f.ACLs, "acls", false, "copy the ACLs too")
 	set.BoolVar(&f.Quotas, "quotas", false, "copy the quotas too")
 	throttleFlag(set, &f.BytesPerSecond, "maximum `bytes` a second that each broker fetches, as in 20MB; 0 for no limit")
-	set.BoolVar(&f.Reverse, "reverse", false, "make the local topics read-only that the source has copied, and follow them")
+	set.BoolVar(&f.Reverse, "reverse", false, "make the topics that both clusters have read-only here, and follow them")
 	set.BoolVar(&f.Replace, "replace", false, "replace all flags and the login of an existing mirror")
 	set.BoolVar(&f.DryRun, "dry-run", false, "show what would be copied and what is missing, and change nothing")
 	yesFlag(set, &f.yes)
