@@ -1,6 +1,7 @@
 package actors
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +37,23 @@ func TestWayBackToEmptiedPartitionStopsUntilItsRestart(t *testing.T) {
 		old.changeMirror(wire.MirrorRestart)
 		old.awaitCopied(0, 3)
 		old.expectVisible("orders", "0[ 0:a 1:b 2:c ]3")
+	})
+}
+
+func TestRestartKeepsRecordsThatSourceCannotSendAgain(t *testing.T) {
+	withTwoClusters(t, 1, func(t *testing.T, old, cl *cluster) {
+		orders := old.smallTopic(1)
+		old.putAll(orders, "a")
+		cl.copyAndLeave(1, wire.MirrorForce)
+		cl.putAll(orders, "drill")
+		cl.createMirror(wire.MirrorConfig{Reverse: true})
+		cl.awaitStopped("offsets 1 to 1")
+		old.any().DeleteTopics(t.Context(), []wire.TopicRef{{ID: orders}})
+		err := cl.any().ChangeMirror(t.Context(), wire.ChangeMirror{Name: "m", Action: wire.MirrorRestart})
+		if err == nil || !strings.Contains(err.Error(), "nothing is deleted") {
+			t.Errorf("restart = %v, want a refusal", err)
+		}
+		cl.expectVisible("orders", "0[ 0:a 1:drill ]2")
 	})
 }
 

@@ -88,6 +88,9 @@ func (ms *Mirrors) Change(ctx context.Context, q wire.ChangeMirror) error {
 			err = ms.copyLastAccess(ctx, m)
 		}
 	}
+	if err == nil && q.Action == wire.MirrorRestart {
+		err = ms.checkRestart(ctx, m, q.Topics)
+	}
 	if err != nil {
 		return err
 	}
@@ -103,14 +106,8 @@ func (ms *Mirrors) Change(ctx context.Context, q wire.ChangeMirror) error {
 
 // checkHold refuses a planned promotion that could not end, before the operator stops any producer for it.
 func (ms *Mirrors) checkHold(ctx context.Context, m *mirror.Mirror, all bool) error {
-	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
-	defer cancel()
 	image := ms.Sys.Image.Load()
-	source, err := ms.source(m.ID)
-	var s *mirror.Survey
-	if err == nil {
-		s, err = survey(ctx, source, m, func(topic string) bool { return all && m.Selects(topic) }, false)
-	}
+	s, err := ms.surveyNow(ctx, m, func(topic string) bool { return all && m.Selects(topic) })
 	if err != nil {
 		return wire.Errorf(wire.InvalidRequest, "%s; if the source is gone, promote with --force", mirror.Text(err))
 	}
@@ -121,6 +118,33 @@ func (ms *Mirrors) checkHold(ctx context.Context, m *mirror.Mirror, all bool) er
 		}
 	}
 	return nil
+}
+
+// checkRestart refuses to delete records that the source cannot send again. They may be the last copy.
+func (ms *Mirrors) checkRestart(ctx context.Context, m *mirror.Mirror, topics []string) error {
+	named := func(topic string) bool { return len(topics) == 0 || slices.Contains(topics, topic) }
+	s, err := ms.surveyNow(ctx, m, named)
+	for _, t := range ms.Sys.Image.Load().TopicsOfMirror(m.ID) {
+		stopped := slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool { return p.Stop.Why != "" })
+		if err == nil && named(t.Name) && t.ReadOnly() && stopped {
+			_, err = s.Find(t.Name, t.SourceID)
+		}
+	}
+	if err != nil {
+		return wire.Errorf(wire.InvalidRequest, "nothing is deleted, because the source cannot send the records again: %s", mirror.Text(err))
+	}
+	return nil
+}
+
+// surveyNow asks the source for topics while an operator waits.
+func (ms *Mirrors) surveyNow(ctx context.Context, m *mirror.Mirror, selects func(string) bool) (*mirror.Survey, error) {
+	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
+	defer cancel()
+	source, err := ms.source(m.ID)
+	if err != nil {
+		return nil, err
+	}
+	return survey(ctx, source, m, selects, false)
 }
 
 // source returns the client of a mirror's source.

@@ -138,7 +138,8 @@ func (s *mirrorSync) mayTakeOver(t *topic, source *SourceTopic) error {
 	case !s.mirror.Reverse:
 		why = "this cluster has the same topic, and clients can write it: give --reverse to make it follow the source"
 	case t.tiered() || s.img.restore.has(t):
-		why = "the topic here is tiered, or is being restored: delete it, and the mirror copies it again"
+		why = "the topic here is tiered, or is being restored, and may have records that the source lacks: " +
+			"save them, then delete it, and the mirror copies it again"
 	case int(t.partitions) > len(source.Partitions):
 		why = "the topic has more partitions here than at the source: add them there"
 	default:

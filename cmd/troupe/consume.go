@@ -388,6 +388,9 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 	if err != nil {
 		return nil, err
 	}
+	if c.exitAtEnd && c.until == nil && !c.readUncommitted {
+		defer c.noteOpenTransactions(ctx, numbers)
+	}
 	c.pending = make(map[int32]wire.Offset)
 	var options []client.ConsumerOption
 	asks, ctx := errgroup.WithContext(ctx)
@@ -419,6 +422,29 @@ func (c *consumption) plan(ctx context.Context, partition int32) ([]client.Consu
 	}
 	err = asks.Wait() // a separate statement: a return statement could read the variable "options" before the goroutines have appended to it
 	return options, err
+}
+
+// noteOpenTransactions names the partitions in which the run ends before the last record.
+func (c *consumption) noteOpenTransactions(ctx context.Context, partitions []int32) {
+	partitions = slices.DeleteFunc(slices.Clone(partitions), func(number int32) bool { return c.failed[number] != nil })
+	ends := func(uncommitted bool) []client.FoundOffset {
+		queries := make([]client.OffsetQuery, len(partitions))
+		for i, number := range partitions {
+			queries[i] = client.OffsetQuery{Topic: c.topic, Partition: number, Timestamp: client.Latest, ReadUncommitted: uncommitted}
+		}
+		found, _ := c.client.ListOffsets(ctx, queries...) // the run reports the partitions that it cannot read
+		return found
+	}
+	var open []client.PartitionName
+	written, stable := ends(true), ends(false) // in this order, new records do not look like an open transaction
+	for i := range min(len(written), len(stable)) {
+		if stable[i].Err == nil && stable[i].Offset < written[i].Offset {
+			open = append(open, client.PartitionName{Topic: c.topic, Partition: partitions[i]})
+		}
+	}
+	if len(open) > 0 {
+		note(ctx, "an open transaction hides the last records of %s; --read-uncommitted also reads these", ranges(c.topic, open))
+	}
 }
 
 // offset returns the first offset at or after a timestamp. For client.Latest it returns the end of the records that

@@ -221,7 +221,8 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 	remarks = slices.Concat(remarks, labelled("first copy not done", joinNames(unfinished)),
 		labelled("group offsets", offsetsAge(m, p.std.now())+"; groups repeat what they have read after the copied offsets"),
 		labelled("may skip records", uncopiedGroups(m)...), labelled("unverified", unverifiedOffsets(topics)...),
-		labelled("stopped", partitionProblems(topics, true)...), labelled("problem", m.Problems...))
+		labelled("stopped", partitionProblems(topics, true)...), labelled("retrying", partitionProblems(topics, false)...),
+		labelled("problem", m.Problems...))
 	if err := writeTables(p.std.out, losses, table{rows: remarks}); err != nil {
 		return err
 	}

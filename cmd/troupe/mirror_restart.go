@@ -28,7 +28,8 @@ func newMirrorRestart(std streams, bootstrap *string) *cobra.Command {
 shows what it deletes, and asks for confirmation. Partitions that have not stopped stay as they are.
 
 A stopped partition may have records that the source does not have. "troupe mirror status" names their offsets. Save
-them first with "troupe consume", or keep the topic as it is with "troupe mirror promote --force".`,
+them first with "troupe consume", or keep the topic as it is with "troupe mirror promote --force". Restart deletes
+nothing while the source does not answer.`,
 		Example: "  troupe mirror restart old orders\n  troupe mirror restart old archive --partition 3 --offset 120000",
 		Args:    oneOrMore("NAME"),
 
@@ -61,6 +62,9 @@ func (r *mirrorRestart) run(ctx context.Context, std streams, c *client.Client, 
 	}
 	if err := writeTable(std.out, []string{"TOPIC", "PARTITION", "OFFSETS TO DELETE"}, rows); err != nil {
 		return err
+	}
+	for _, line := range partitionProblems(readOnlyTopics(m, r.topics), false) {
+		note(ctx, "not restarted, but may still stop: %s", line)
 	}
 	question := fmt.Sprintf("This deletes all records of %s in this cluster, also those that the source does not have.",
 		plural(int64(len(rows)), "partition"))

@@ -203,13 +203,15 @@ func behindText(sum wire.MirrorTotals) string {
 	return shortDuration(sum.Behind)
 }
 
+// maxSimilarStops is the number of stops with one cause for which a status shows the offsets.
+const maxSimilarStops = 20
+
 // partitionProblems returns lines with the problems of the stopped partitions, or of the others. Partitions share a line
-// if their problems differ only in numbers, such as offsets.
+// if their problems are equal, or if many differ only in numbers, such as offsets.
 func partitionProblems(topics []wire.MirroredTopic, stopped bool) (lines []string) {
 	type cause struct {
-		text       string // of the first partition
-		varies     bool
 		partitions []client.PartitionName
+		texts      []string // parallel to partitions
 	}
 	var causes []*cause
 	byShape := make(map[string]*cause)
@@ -221,19 +223,27 @@ func partitionProblems(topics []wire.MirroredTopic, stopped bool) (lines []strin
 			shape := numberInText.ReplaceAllString(p.Problem, "")
 			c := byShape[shape]
 			if c == nil {
-				c = &cause{text: p.Problem}
+				c = new(cause)
 				byShape[shape], causes = c, append(causes, c)
 			}
-			c.varies = c.varies || p.Problem != c.text
-			c.partitions = append(c.partitions, client.PartitionName{Topic: t.Name, Partition: int32(number)})
+			c.partitions, c.texts = append(c.partitions, client.PartitionName{Topic: t.Name, Partition: int32(number)}), append(c.texts, p.Problem)
 		}
 	}
+	add := func(partitions []client.PartitionName, text string) {
+		lines = append(lines, rangesByTopic(partitions)+": "+text)
+	}
 	for _, c := range causes {
-		if c.varies {
-			lines = append(lines, fmt.Sprintf("%s: %s", rangesByTopic(c.partitions[:1]), c.text))
-			c.partitions, c.text = c.partitions[1:], `the same with other numbers, which "troupe mirror status --json" shows`
+		switch {
+		case !slices.ContainsFunc(c.texts, func(text string) bool { return text != c.texts[0] }):
+			add(c.partitions, c.texts[0])
+		case stopped && len(c.texts) <= maxSimilarStops:
+			for i, text := range c.texts {
+				add(c.partitions[i:i+1], text)
+			}
+		default:
+			add(c.partitions[:1], c.texts[0])
+			add(c.partitions[1:], `the same with other numbers, which "troupe mirror status --json" shows`)
 		}
-		lines = append(lines, fmt.Sprintf("%s: %s", rangesByTopic(c.partitions), c.text))
 	}
 	return lines
 }

@@ -285,6 +285,14 @@ func TestMirrorRestartAndDeleteRemoveOnlyWhatWasConfirmed(t *testing.T) {
 		wire.ChangeMirror{Name: "old", Action: wire.MirrorDelete, DeleteTopics: true})
 }
 
+func TestEachStopAndRetryIsNamedBeforeRecordsAreGivenUp(t *testing.T) {
+	short := wire.MirroredPartition{Problem: "the source ends at offset 1"}
+	_, b := serveMirror(t, wire.MirrorPlan{}, oldMirror(wire.MirrorFollowing, lostAt(3), short, lostAt(4)))
+	b.expect(exitFailed, "orders/2: "+lostAt(4).Problem, "", "", "mirror", "status")
+	b.expect(exitUsage, "orders 0 2 to 8", "may still stop: orders/1", "", "mirror", "restart", "old")
+	b.expect(exitUsage, "retrying orders/1", "--yes", "", "mirror", "promote", "old", "--force")
+}
+
 func TestTabCompletesMirrorsAndTheirTopics(t *testing.T) {
 	_, b := serveMirror(t, wire.MirrorPlan{}, oldMirror(wire.MirrorFollowing))
 	for typed, want := range map[string]string{"": "old\n", "old ": "clicks\norders\n", "old clicks ": "orders\n"} {

@@ -191,8 +191,8 @@ func TestGroupDescribeShowsPendingOffsets(t *testing.T) {
 
 func TestConsumeWritesUncommittedRecordsOnlyWithReadUncommitted(t *testing.T) {
 	b := newTransactionBed(t)
-	if out, _ := b.run("consume", "orders", "--from-beginning", "--exit-at-end"); out != "" {
-		t.Errorf("consume during an open transaction = %q, want nothing", out)
+	if out, errs := b.run("consume", "orders", "--from-beginning", "--exit-at-end"); out != "" || !strings.Contains(errs, "hides the last records of orders/") {
+		t.Errorf("consume during an open transaction = %q, %q; want no record, and a note", out, errs)
 	}
 	if out, _ := b.run("consume", "orders", "--from-beginning", "--exit-at-end", "--read-uncommitted"); out != "x\n" {
 		t.Errorf("consume --read-uncommitted = %q, want the record", out)
