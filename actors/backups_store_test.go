@@ -85,6 +85,9 @@ func TestStoreWithoutEarlierBackupsNeedsWordOfOperator(t *testing.T) {
 			t.Fatal(err)
 		}
 		cl.backUp() // the cluster knows why the store is empty
+		store.SetFault(func(string, string) error { return objects.ErrRefused })
+		cl.expectFailedBackup(wire.CreateBackup{}, objects.ErrRefused.Error()) // --full is no answer to this failure
+		store.SetFault(nil)
 		for _, key := range store.Keys("") {
 			store.Remove(key)
 		}

@@ -48,8 +48,8 @@ func (m *maker) run(ctx context.Context) (wire.Backup, error) {
 	}
 	defer m.end(ctx)
 	if state := image.Backups(); m.draft.First && state.ExpectedAt(m.url) {
-		return wire.Backup{}, fmt.Errorf("broker %d finds none of this cluster's earlier backups at %s: check that the store is mounted, "+
-			"and is the same for all brokers; if they are gone for good, run \"troupe backup create --full\" now", m.Sys.Self, m.url)
+		return wire.Backup{}, fmt.Errorf("broker %d finds %s at %s: check that the store is mounted, "+
+			"and is the same for all brokers; if they are gone for good, run \"troupe backup create --full\" now", m.Sys.Self, metadata.NoEarlierBackups, m.url)
 	}
 	for progressed := m.Sys.Now(); ; {
 		manifest, err := m.attempt(ctx)

@@ -32,10 +32,13 @@ type Backups struct {
 	Place string
 }
 
+// NoEarlierBackups is in the failure of a backup that has not found the expected ones.
+const NoEarlierBackups = "none of this cluster's earlier backups"
+
 // ExpectedAt reports whether the running backup must find earlier ones at a URL. A store without them is probably the wrong one,
-// such as a share that is not mounted. After that failure, the operator can begin anew with a full backup.
+// such as a share that is not mounted. Only after that failure can the operator begin anew with a full backup.
 func (b *Backups) ExpectedAt(url string) bool {
-	anew := b.Order.Full && b.Failed.Number != 0
+	anew := b.Order.Full && strings.Contains(b.Failed.Why, NoEarlierBackups)
 	return b.Place == url && !anew
 }
 
