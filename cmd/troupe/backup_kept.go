@@ -107,8 +107,8 @@ one in --broker-config or TROUPE_BACKUP_KEY.
 		return place.with(cmd, func(kept keptBackups) error {
 			b, problems, unfinished := verifyBackup(cmd.Context(), std, kept, firstOf(args))
 			noteTorn(cmd.Context(), b)
-			if b.Users > 0 && place.withoutCluster() && place.key.Reveal() == "" {
-				note(cmd.Context(), "the users are encrypted, and no backup.key was tried: give it in --broker-config or TROUPE_BACKUP_KEY")
+			if b.Users > 0 {
+				place.noteUntriedKey(cmd.Context())
 			}
 			out := cmd.OutOrStdout()
 			var err error

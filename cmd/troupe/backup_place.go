@@ -20,6 +20,8 @@ const placeHelp = `With --url or --broker-config, the command needs no cluster, 
 from --broker-config, or else from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and
 AWS_ENDPOINT_URL. Flags override both.`
 
+const backupKeyVariable = "TROUPE_BACKUP_KEY"
+
 // keptBackups has the backups at one place: a *client.Client, or a storeBackups.
 type keptBackups interface {
 	ListBackups(ctx context.Context) (*client.BackupList, error)
@@ -97,7 +99,7 @@ func (p *backupPlace) with(cmd *cobra.Command, use func(keptBackups) error) erro
 // broker does, so that the keys of one store never go to the endpoint of another.
 func (p *backupPlace) resolve() (url string, access objects.Access, err error) {
 	if p.file == "" {
-		p.key = wire.NewSecret(strings.TrimSpace(os.Getenv("TROUPE_BACKUP_KEY")))
+		p.key = wire.NewSecret(strings.TrimSpace(os.Getenv(backupKeyVariable)))
 		access = objects.Access{
 			Endpoint:    cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")),
 			Region:      cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
@@ -123,6 +125,16 @@ func (p *backupPlace) resolve() (url string, access objects.Access, err error) {
 		return "", access, usagef("--url: %w", err)
 	}
 	return url, access, nil
+}
+
+// noteUntriedKey warns if a verification says nothing about the operator's copy of backup.key.
+func (p *backupPlace) noteUntriedKey(ctx context.Context) {
+	switch {
+	case p.withoutCluster() && p.key.Reveal() == "":
+		note(ctx, "the users are encrypted, and no backup.key was tried: give it in --broker-config or %s", backupKeyVariable)
+	case !p.withoutCluster() && os.Getenv(backupKeyVariable) != "":
+		note(ctx, "%s was not tried, since the cluster uses its own backup.key: add --url to try it", backupKeyVariable)
+	}
 }
 
 // explain adds a hint to an error. It accepts nil.

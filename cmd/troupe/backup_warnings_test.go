@@ -48,5 +48,6 @@ func TestBackupVerifyTriesKeyThatItWasGiven(t *testing.T) {
 	other := embeddedBed(t, 1, map[string]string{"backup.url": url, "backup.key": mistyped})
 	other.expect(exitFailed, "not the key", "find the right key", "", "backup", "verify")
 	t.Setenv("TROUPE_BACKUP_KEY", mistyped)
+	b.expect(exitDone, "is intact", "TROUPE_BACKUP_KEY was not tried", "", "backup", "verify")
 	b.expect(exitFailed, "not the key", "find the right key", "", "backup", "verify", "--url="+url)
 }
