@@ -39,3 +39,6 @@ func (b *Broker) ResumeDeletions(ctx context.Context) error { return b.twins.Res
 func (b *Broker) RestoreBackup(ctx context.Context, q wire.RestoreBackup) (wire.BegunRestore, error) {
 	return b.backups.Restore(ctx, q)
 }
+
+// EndHolds ends the holds of all restores so far.
+func (b *Broker) EndHolds(ctx context.Context) error { return b.backups.EndHolds(ctx) }

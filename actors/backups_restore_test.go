@@ -68,9 +68,8 @@ func TestRestoredTombstoneStaysUntilOperatorEndsHold(t *testing.T) {
 		restored, _ := cl.any().View().Topic("copy")
 		cl.compactForMinutes(restored.ID)
 		cl.expectVisible("copy", "0[ 1:deleted ]6")
-		for _, setting := range []string{"backup.restore.hold.ms=0", "backup.restore.hold.ms=86400000"} {
-			cl.any().alter(wire.ConfigResource{Type: wire.ConfigBroker}, setting)
-			time.Sleep(time.Second)
+		if err := cl.any().EndHolds(t.Context()); err != nil {
+			t.Fatal(err)
 		}
 		cl.compactForMinutes(restored.ID)
 		cl.expectVisible("copy", "0[ ]10")

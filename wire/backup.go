@@ -40,6 +40,13 @@ type BackupStatus struct {
 	Failed     FailedBackup // failure since the newest complete backup
 
 	Restore Restore
+	Holds   []RestoreHold // the oldest first
+}
+
+// RestoreHold keeps the records, tombstones and group offsets of one restore from expiring by time.
+type RestoreHold struct {
+	Topic string    // "" for the topics of a whole cluster
+	Until time.Time // zero while the restore runs
 }
 
 // RunningBackup is the progress of a backup.

@@ -19,6 +19,7 @@ func backupSamples() map[string]Message {
 				Number: 1, URL: ref.URL, Backup: backup.ID, Topic: "orders", As: "copy", Began: at, Failure: "f",
 				Partitions: 2, PartitionsLeft: 1, Copied: 3, Total: 4, Problems: []string{"missing"}, Stopped: true,
 			},
+			Holds: []RestoreHold{{"copy", at}},
 		},
 		"create backup":     &CreateBackup{Exclude: []string{"logs-*"}, Full: true},
 		"begun backup":      &BegunBackup{Number: 7},

@@ -21,6 +21,14 @@ func (m *BackupStatus) fields(c *codec) {
 	number(c, &m.LastNumber)
 	c.message(&m.Failed)
 	c.message(&m.Restore)
+	if c.more() {
+		listOrNil(c, &m.Holds)
+	}
+}
+
+func (m *RestoreHold) fields(c *codec) {
+	text(c, &m.Topic)
+	c.moment(&m.Until)
 }
 
 func (m *RunningBackup) fields(c *codec) {

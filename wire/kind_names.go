@@ -77,4 +77,5 @@ var clientKindNames = map[Kind]string{
 	135: "create_mirror",
 	136: "change_mirror",
 	137: "resume_deletions",
+	138: "end_holds",
 }

@@ -97,6 +97,7 @@ const (
 	KindChangeMirror    Kind = 136
 
 	KindResumeDeletions Kind = 137
+	KindEndHolds        Kind = 138
 )
 
 // BetweenBrokers reports whether the kind is in the range that only brokers use.

@@ -14,7 +14,16 @@ import (
 )
 
 // endHold is the command that ends the hold after a restore.
-const endHold = `"troupe cluster config set ` + metadata.KeyRestoreHold + `=0"`
+const endHold = `"troupe backup end-hold"`
+
+// EndHolds ends the holds of all restores so far.
+func (b *Backups) EndHolds(ctx context.Context) error {
+	image := b.Sys.Image.Load()
+	if !image.HasHolds() { // an older controller would not know the command
+		return nil
+	}
+	return b.Controller.AskForError(ctx, metadata.ReleaseHolds{UpTo: image.Restore().Number})
+}
 
 // planRelease ends the holds of earlier restores when they are due.
 func (d *director) planRelease(image *metadata.Local, now time.Time) {

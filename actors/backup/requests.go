@@ -20,7 +20,7 @@ func (b *Backups) Known() wire.BackupStatus { return b.statusIn(b.Sys.Image.Load
 func (b *Backups) statusIn(image *metadata.Local) wire.BackupStatus {
 	state, r := image.Backups(), image.Restore()
 	s := wire.BackupStatus{
-		URL: b.url, Last: image.LastBackup(), LastNumber: state.LastNumber, Failed: state.Failed,
+		URL: b.url, Last: image.LastBackup(), LastNumber: state.LastNumber, Failed: state.Failed, Holds: image.Holds(),
 		Restore: wire.Restore{
 			Number: r.Number, URL: r.URL, Backup: r.Backup, Topic: r.Topic, As: r.As, Began: r.Began, Ended: r.Ended, Failure: r.Failure,
 		},

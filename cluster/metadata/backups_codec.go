@@ -108,7 +108,7 @@ func (c *EndRestore) fields(f *codec) {
 	text(f, &c.Failure)
 }
 
-func (*ReleaseHolds) fields(*codec) {}
+func (c *ReleaseHolds) fields(f *codec) { number(f, &c.UpTo) }
 
 func (r *RestoreChanged) fields(f *codec) {
 	f.structure(r.Restore.stateFields)

@@ -62,7 +62,7 @@ var brokerBackupKeys = []ConfigKey{
 	{
 		Name: KeyRestoreHold, Type: wire.TypeLong, Default: "86400000", validate: atLeast(0), Update: ClusterWide,
 		Doc: "How long after a restore the restored records, tombstones and offsets of groups do not expire by time, in milliseconds. " +
-			"A change also applies to a hold that is in force, so 0 ends it.",
+			"A change also applies to the holds in force. With 0, no restore gets a hold; troupe backup end-hold ends only the present ones.",
 	},
 }
 

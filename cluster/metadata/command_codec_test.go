@@ -80,7 +80,7 @@ func everyCommand() []struct {
 		{RestoreSettings{Number: 2, Settings: []Setting{{"k", "v"}}, NextProducerID: 1 << 40}, err},
 		{RestoreTopics{Number: 2, Topics: someSaved().Topics, Last: true}, err},
 		{EndRestore{Number: 2, Failure: "missing"}, err},
-		{ReleaseHolds{}, err},
+		{ReleaseHolds{2}, err},
 		{AdvanceTier{TierLeader{tp[0], 1, 2}, tier.Proposal{Next: someTierHead, Previous: 1, Fork: true}}, err},
 		{TrimTier{TierLeader{tp[0], 1, 2}, 3, 4}, err},
 		{ClaimStores{Claimant{2, 3}}, nil},

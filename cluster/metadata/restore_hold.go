@@ -39,11 +39,13 @@ func (img *Image) holdLength(src sources) time.Duration {
 	return min(durationOrMax(brokerNumber(KeyRestoreHold, src)), longestWait)
 }
 
-// updateHold makes the hold of the restore agree with its topics and its end.
+// updateHold makes the hold of the restore agree with its topics and its end. The hold begins with the first topics, so
+// it does not return after an operator has ended it.
 func (r *Restore) updateHold(img *Image, env Env) {
-	r.holds = withoutHolds(r.holds, func(h hold) bool { return h.since.IsZero() })
-	if r.Topics() > 0 && img.holdLength(img.sources(env.Static)) > 0 {
-		r.holds = append(r.holds, hold{r.first, r.end, r.Ended})
+	earlier := withoutHolds(r.holds, func(h hold) bool { return h.since.IsZero() })
+	begins := img.restore.Topics() == 0 && r.Topics() > 0 && img.holdLength(img.sources(env.Static)) > 0
+	if begins || len(earlier) < len(r.holds) {
+		r.holds = slices.Concat(earlier, []hold{{r.first, r.end, r.Ended}})
 	}
 }
 
@@ -59,6 +61,25 @@ func (img *Image) held(t *topic) bool {
 // HasHolds reports whether any hold is in force.
 func (img *Image) HasHolds() bool { return len(img.restore.holds) > 0 }
 
+// Holds describes the holds in force, except that of a single topic which was deleted.
+func (l *Local) Holds() (all []wire.RestoreHold) {
+	for _, h := range l.restore.holds {
+		var shown wire.RestoreHold
+		if h.end == h.first+1 {
+			t := l.topic(h.first)
+			if t == nil {
+				continue
+			}
+			shown.Topic = t.name
+		}
+		if end, known := h.endsAt(l.RestoreHold()); known {
+			shown.Until = end
+		}
+		all = append(all, shown)
+	}
+	return all
+}
+
 // HoldsOffsets reports whether the offsets of groups are under a hold.
 func (img *Image) HoldsOffsets() bool {
 	t := img.topicByName(wire.OffsetsTopic)
@@ -73,15 +94,22 @@ func (l *Local) NextRelease() (time.Time, bool) {
 	return l.restore.holds[0].endsAt(l.RestoreHold())
 }
 
-// ReleaseHolds ends the holds whose time has passed. The reply is nil.
-type ReleaseHolds struct{}
+// ReleaseHolds ends the holds whose time has passed. The reply is an error or nil.
+type ReleaseHolds struct {
+	// UpTo is the number of the newest restore if an operator ends all holds, or else 0. So a late command cannot end the
+	// hold of a later restore.
+	UpTo int64
+}
 
 // Decide implements Command.
-func (ReleaseHolds) Decide(img *Image, env Env) Decision {
+func (c ReleaseHolds) Decide(img *Image, env Env) Decision {
 	r, length := img.restore, img.holdLength(img.sources(env.Static))
+	if c.UpTo != 0 && c.UpTo != r.Number {
+		return refused(wire.Errorf(wire.InvalidRequest, "another restore has begun meanwhile: repeat the request to end its hold too"))
+	}
 	r.holds = withoutHolds(r.holds, func(h hold) bool {
 		end, known := h.endsAt(length)
-		return known && !end.After(env.Now)
+		return c.UpTo != 0 || known && !end.After(env.Now)
 	})
 	if len(r.holds) == len(img.restore.holds) {
 		return Decision{}

@@ -46,6 +46,28 @@ func TestEachHoldLastsForDayFromEndOfItsRestore(t *testing.T) {
 	}
 }
 
+func TestEndedHoldStaysEndedAndLaterRestoreGetsItsOwn(t *testing.T) {
+	c := newCluster(t, 1)
+	expect := func(when string, want ...wire.RestoreHold) {
+		t.Helper()
+		if got := c.img.Local(1, nil).Holds(); !slices.Equal(got, want) {
+			t.Errorf("holds %s = %v, want %v", when, got, want)
+		}
+	}
+	order := someRestore()
+	id := c.restore(order)
+	expect("during the restore", wire.RestoreHold{Topic: order.As})
+	c.do(ReleaseHolds{UpTo: 1})
+	c.report(id, 1, 9, 100)
+	c.do(EndRestore{Number: 1})
+	expect("after the operator's command")
+	c.restoreAs("second")
+	c.do(ReleaseHolds{UpTo: 1})
+	expect("after a late command", wire.RestoreHold{Topic: "second", Until: inMillis(c.env.Now).Add(24 * time.Hour)})
+	c.write([]Record{&TopicDeleted{Topic: c.img.restore.first}})
+	expect("without the topic")
+}
+
 func tieredRestore(c *cluster) wire.TopicPartition {
 	c.env.Static = map[string]string{KeyTierURL: "file:///tiers"}
 	order := someRestore()

@@ -159,6 +159,8 @@ func findingOfWarning(broker, warning string) Finding {
 	switch {
 	case strings.Contains(warning, "troupe cluster resume-deletions"): // two clusters with the same id share a store
 		f.Mend, f.Advice = "troupe cluster resume-deletions --help", false
+	case strings.Contains(warning, "troupe backup end-hold"): // restored topics may fill a disk
+		f.Mend, f.Advice = "troupe backup end-hold --help", false
 	case strings.Contains(warning, "store.delete.delay.ms"): // deletions wait for a store
 		f.Mend, f.Advice = "troupe cluster health", false
 	case strings.Contains(warning, "troupe cluster recover --new-cluster"): // two clusters or brokers have the same id

@@ -95,6 +95,12 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 			},
 			"then run", "troupe cluster resume-deletions --help", false,
 		},
+		"hold on a full disk": {
+			func(c *Cluster) {
+				c.Brokers[0].Warnings = []string{`add space, or end the hold with "troupe backup end-hold"`}
+			},
+			"add space", "troupe backup end-hold --help", false,
+		},
 		"older disk": {
 			func(c *Cluster) { c.Brokers[0].Warnings = []string{"its log was older than it had confirmed"} },
 			"its log was older", "troupe cluster events", true,

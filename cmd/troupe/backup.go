@@ -34,7 +34,7 @@ The settings backup.interval.ms and backup.retention.ms make and expire backups 
 	bootstrapFlag(cmd.PersistentFlags(), &bootstrap)
 	cmd.AddCommand(
 		newBackupCreate(std, &bootstrap), newBackupStatus(std, &bootstrap), newBackupRestore(std, &bootstrap),
-		newBackupList(std, &bootstrap), newBackupVerify(std, &bootstrap), newBackupDelete(std, &bootstrap),
+		newBackupList(std, &bootstrap), newBackupVerify(std, &bootstrap), newBackupDelete(std, &bootstrap), newBackupEndHold(std, &bootstrap),
 	)
 	return cmd
 }
@@ -144,7 +144,7 @@ func newBackupStatus(std streams, bootstrap *string) *cobra.Command {
 		Use:   "status",
 		Short: "Show the schedule, the last backup, and a backup or restore that runs",
 		Long: `Status shows the place and the schedule of the cluster's backups, the age of the last good one, why a later one has
-failed, and the progress of a backup or a restore. It does not contact the store.`,
+failed, the progress of a backup or a restore, and the holds after restores. It does not contact the store.`,
 		Example: "  troupe backup status\n  troupe backup status --json | jq -r .last.time",
 		Args:    exactly(),
 	}

@@ -45,6 +45,12 @@ type backupStatusJSON struct {
 	Running     *runningBackupJSON `json:"running"`
 	Failed      *failedBackupJSON  `json:"failed"`
 	Restore     *restoreJSON       `json:"restore"`
+	Holds       []holdJSON         `json:"holds,omitempty"`
+}
+
+type holdJSON struct {
+	Topic string    `json:"topic,omitempty"`
+	Until time.Time `json:"until,omitzero"`
 }
 
 type runningBackupJSON struct {
@@ -96,6 +102,9 @@ func newBackupStatusJSON(s *client.BackupStatus) backupStatusJSON {
 	}
 	if s.Restore.Number != 0 {
 		shown.Restore = newRestoreJSON(&s.Restore)
+	}
+	for _, h := range s.Holds {
+		shown.Holds = append(shown.Holds, holdJSON{h.Topic, h.Until.UTC()})
 	}
 	return shown
 }
@@ -161,7 +170,18 @@ func backupFacts(s *client.BackupStatus, now time.Time) (facts [][]string) {
 	case r.Number != 0:
 		add("last restore", "done %s ago: %s", sinceText(r.Ended, now), restoreSubject(r))
 	}
+	for _, h := range s.Holds {
+		add("hold", "%s", holdText(h, now))
+	}
 	return facts
+}
+
+func holdText(h client.RestoreHold, now time.Time) string {
+	until := "after the restore"
+	if !h.Until.IsZero() {
+		until = fmt.Sprintf("%s (in %s)", h.Until.In(now.Location()).Format(time.DateTime), sinceText(now, h.Until))
+	}
+	return fmt.Sprintf("nothing in %s expires by time until %s", cmp.Or(h.Topic, "the restored topics"), until)
 }
 
 // backupContents returns a text like "3 topics (1 excluded), 18 partitions, 2.0 GiB (10.0 MiB new)".

@@ -36,6 +36,9 @@ type DeletedBackup = wire.DeletedBackup
 // Restore is the progress or the outcome of a restore.
 type Restore = wire.Restore
 
+// RestoreHold keeps what a restore has brought back from expiring by time.
+type RestoreHold = wire.RestoreHold
+
 // BegunRestore describes a restore that has begun.
 type BegunRestore = wire.BegunRestore
 
@@ -225,4 +228,12 @@ func (cl *Client) AwaitRestore(ctx context.Context, number int64, progress func(
 		return Restore{}, fmt.Errorf("the outcome of restore %d is unknown, because a later restore has begun", number)
 	}
 	return status.Restore, nil
+}
+
+// EndHolds ends all holds in BackupStatus, so that retention applies to the restored records. A later restore gets its own hold.
+func (cl *Client) EndHolds(ctx context.Context) error {
+	if _, err := cl.askAboutBackups(ctx, wire.KindEndHolds, &wire.Empty{}, &wire.Empty{}); err != nil {
+		return fmt.Errorf("end the holds: %w", err)
+	}
+	return nil
 }

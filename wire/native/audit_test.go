@@ -32,6 +32,7 @@ func TestAuditLogHasChangesOfBackupsAndMirrorsWithTheirArguments(t *testing.T) {
 			BackupRef: wire.BackupRef{URL: "file:///mnt/a@b", ID: "backup-1"}, Topic: "orders", As: "copy", Configs: []wire.ConfigValue{{Name: "retention.ms"}},
 		})
 		ask(wire.KindRestoreBackup, &wire.RestoreBackup{BackupRef: wire.BackupRef{URL: "s3://key:se/cret@bucket/prefix?token=secret"}})
+		ask(wire.KindEndHolds, &wire.Empty{})
 		ask(wire.KindResumeDeletions, &wire.Empty{})
 		ask(wire.KindDeleteBackup, &wire.BackupRef{ID: strings.Repeat("x", 5000)})
 		ask(wire.KindCreateMirror, &wire.CreateMirror{
@@ -59,6 +60,7 @@ func TestAuditLogHasChangesOfBackupsAndMirrorsWithTheirArguments(t *testing.T) {
 		"CreateBackup exclude=a*,b full=true",
 		"RestoreBackup url=file:///mnt/a@b backup=backup-1 topic=orders as=copy configs=retention.ms",
 		"RestoreBackup url=...@bucket/prefix",
+		"EndHolds ",
 		"ResumeDeletions ",
 		"DeleteBackup backup=" + strings.Repeat("x", 300),
 		"CreateMirror mirror=old source=a:1,b:2 topics=t* exclude-groups=g acls=true replace=true",

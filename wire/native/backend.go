@@ -41,6 +41,7 @@ type Backend interface {
 	VerifyBackup(ctx context.Context, req wire.VerifyBackup) (wire.VerifiedBackup, error)
 	DeleteBackup(ctx context.Context, ref wire.BackupRef) (wire.DeletedBackup, error)
 	RestoreBackup(ctx context.Context, req wire.RestoreBackup) (wire.BegunRestore, error)
+	EndHolds(ctx context.Context) error
 	ResumeDeletions(ctx context.Context) error
 
 	DescribeMirrors(ctx context.Context, req wire.DescribeMirrors) (wire.MirrorList, error)

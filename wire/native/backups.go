@@ -43,3 +43,7 @@ func (c *call) restoreBackup(ctx context.Context, req *wire.RestoreBackup) wire.
 	}
 	return orFailure(&begun, err)
 }
+
+func (c *call) endHolds(ctx context.Context) wire.Message {
+	return orFailure(&wire.Empty{}, c.backend.EndHolds(ctx))
+}

@@ -119,6 +119,11 @@ func (b *guarded) VerifyBackup(ctx context.Context, q wire.VerifyBackup) (wire.V
 	return b.Broker.VerifyBackup(ctx, q)
 }
 
+func (b *guarded) EndHolds(ctx context.Context) error {
+	b.note("EndHolds")
+	return b.Broker.EndHolds(ctx)
+}
+
 func (b *guarded) ResumeDeletions(ctx context.Context) error {
 	b.note("ResumeDeletions")
 	return b.Broker.ResumeDeletions(ctx)
@@ -271,6 +276,7 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindGossipKeys:         {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindRotateGossipKey:    {&wire.RotateGossipKey{}, "Alter cluster", nil},
 
+		wire.KindEndHolds:        {&wire.Empty{}, "Alter cluster", nil},
 		wire.KindResumeDeletions: {&wire.Empty{}, "Alter cluster", nil},
 
 		wire.KindBackupStatus:  {&wire.Empty{}, "Describe cluster", nil},

@@ -120,6 +120,7 @@ var requests = []request{
 	{wire.KindCreateMirror, "create_mirror", rights.CreateMirror, asCall((*call).createMirror)},
 	{wire.KindChangeMirror, "change_mirror", rights.ChangeMirror, asCall((*call).changeMirror)},
 	{wire.KindResumeDeletions, "resume_deletions", rights.ResumeDeletions, bareCall((*call).resumeDeletions)},
+	{wire.KindEndHolds, "end_holds", rights.EndHolds, bareCall((*call).endHolds)},
 }
 
 // unknownRequest stands for all kinds without a row in requests.

@@ -91,7 +91,7 @@ func TestInvalidRequestGetsErrorAndConnectionStaysOpen(t *testing.T) {
 		p := connect().greet()
 		bare := []wire.Kind{
 			wire.KindPing, wire.KindDescribeLogDirs, wire.KindDescribeCluster, wire.KindClusterHealth, wire.KindGossipKeys, wire.KindAuthenticate,
-			wire.KindBackupStatus, wire.KindListBackups, wire.KindResumeDeletions,
+			wire.KindBackupStatus, wire.KindListBackups, wire.KindResumeDeletions, wire.KindEndHolds,
 		}
 		for _, kind := range native.RequestKinds() {
 			if slices.Contains(bare, kind) {

@@ -162,6 +162,7 @@ var (
 	VerifyBackup    = &Action{Name: "VerifyBackup", Cluster: describe}
 	CreateBackup    = &Action{Name: "CreateBackup", Cluster: alter, Logged: always}
 	ResumeDeletions = &Action{Name: "ResumeDeletions", Cluster: alter, Logged: always}
+	EndHolds        = &Action{Name: "EndHolds", Cluster: alter, Logged: always}
 	DeleteBackup    = &Action{Name: "DeleteBackup", Cluster: alter, Logged: always}
 	RestoreBackup   = &Action{Name: "RestoreBackup", Cluster: alter, Logged: always}
 )

@@ -79,6 +79,9 @@ func (b *Broker) VerifyBackup(_ context.Context, req wire.VerifyBackup) (wire.Ve
 	return wire.VerifiedBackup{Backup: c.backups.kept[i]}, nil
 }
 
+// EndHolds does nothing.
+func (*Broker) EndHolds(context.Context) error { return nil }
+
 // ResumeDeletions does nothing.
 func (*Broker) ResumeDeletions(context.Context) error { return nil }
 
