@@ -357,3 +357,18 @@ func TestHistoryIsFoundInStoreThatIsMountedAfterRecovery(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptyStoreDoesNotEndDeletionOfTopic(t *testing.T) {
+	slow.Test(t)
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.enable()
+		b.write(1)
+		b.offload()
+		b.kill(1)
+		m := b.startWith(1, objectstest.NewMemory())
+		b.any().DeleteTopics(t.Context(), []wire.TopicRef{{Name: "orders"}})
+		time.Sleep(11 * time.Minute)
+		m.mount(b.bucket)
+		b.awaitObjects(0, 0)
+	})
+}

@@ -209,7 +209,7 @@ func (d *director) expireAndSweep(ctx context.Context, sweep bool) error {
 		return err
 	}
 	expired := slices.DeleteFunc(d.expired(image, refs), func(ref archive.Ref) bool { return !d.expiring.Admit(ref, permit) })
-	if d.Twins.Alarm() != nil {
+	if d.Twins.Alarm() != nil || len(expired) > 0 && d.watch.Confirm(ctx) != nil {
 		expired, sweep = nil, false
 	}
 	if len(expired) > 0 {

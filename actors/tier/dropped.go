@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -81,7 +82,7 @@ func (t *Tiers) deleteDropped(d *dropped, image *metadata.Local, interval time.D
 		d.known[gone] = times
 	}
 	for some := range slices.Chunk(empty, maxForgotten) {
-		if err := t.recognize(t.ctx); err != nil {
+		if err := cmp.Or(t.recognize(t.ctx), t.identify(t.ctx)); err != nil { // any other store has empty folders, too
 			return err
 		}
 		if err := t.Controller.AskForError(t.ctx, metadata.ForgetTiers{Tiers: some}); err != nil {

@@ -144,7 +144,7 @@ func (b *broom) delete(ctx context.Context, folder remote.Folder, garbage []tier
 	if len(doomed) == 0 {
 		return nil
 	}
-	if err := b.t.Twins.Alarm(); err != nil { // raised during the sweep
+	if err := b.t.watch.Confirm(ctx); err != nil {
 		return err
 	}
 	if err = folder.Delete(ctx, doomed); err != nil {

@@ -43,7 +43,7 @@ func (g *Guard) ImageChanged(before, image *metadata.Local) {
 	}
 	changed := started || was != is || before.Controller() != image.Controller()
 	for _, w := range g.watches {
-		if changed || w.Used(before) != w.Used(image) {
+		if changed || w.Used(before) != w.Used(image) || w.Delay(before) != w.Delay(image) {
 			w.wake()
 		}
 	}
@@ -95,6 +95,11 @@ const checkInterval = 100 * time.Millisecond
 // AwaitAnswers is like Alarm, but first gives a twin the time to dispute a new claim. It does not wait longer for a store
 // that fails: an operator must be able to delete backups from a store that is too full for a claim.
 func (g *Guard) AwaitAnswers(ctx context.Context) error {
+	listing, cancel := context.WithTimeout(ctx, twin.LongestInterval)
+	defer cancel()
+	for _, w := range g.watches {
+		w.refresh(listing)
+	}
 	return g.await(ctx, g.patience())
 }
 

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type Watch struct {
 	Place
 	guard   *Guard
 	woken   chan struct{}
+	next    atomic.Pointer[chan struct{}] // closed at the end of the next round that begins
 	clock   atomic.Pointer[twin.Clock]
 	warning atomic.Pointer[string] // nil unless the clock has stood still for warnAfter
 
@@ -50,6 +52,7 @@ const (
 func (g *Guard) Watch(ctx context.Context, p Place) *Watch {
 	w := &Watch{Place: p, guard: g, woken: make(chan struct{}, 1)}
 	w.clock.Store(new(twin.Clock))
+	w.swapNext()
 	if p.URL != "" {
 		g.watches = append(g.watches, w)
 		g.Sys.Go(func() { w.run(ctx) })
@@ -60,9 +63,45 @@ func (g *Guard) Watch(ctx context.Context, p Place) *Watch {
 // Permit returns which deletions may happen now. Any goroutine may call it.
 func (w *Watch) Permit() twin.Permit {
 	image, clock := w.guard.Sys.Image.Load(), w.clock.Load()
-	claim := image.StoreClaim()
-	settled := clock.Settled(claim.Token, w.guard.patience())
-	return twin.Permit{Open: settled && !claim.Alarmed(), Now: clock.Total, Delay: w.Delay(image)}
+	claim, delay := image.StoreClaim(), w.Delay(image)
+	settled := clock.Settled(claim.Token, w.guard.patience()) && clock.Claimed >= delay
+	return twin.Permit{Open: settled && !claim.Alarmed(), Now: clock.Total, Delay: delay}
+}
+
+// Confirm returns an error unless a new listing of the claims leaves the permit open. The caller has just listed the
+// objects that it wants to delete. Their share may have been mounted after the last round.
+func (w *Watch) Confirm(ctx context.Context) error {
+	w.refresh(ctx)
+	if err := cmp.Or(ctx.Err(), w.guard.Alarm()); err != nil || w.Permit().Open {
+		return err
+	}
+	return fmt.Errorf("deletions wait, because the broker has to look again for copies of the cluster at %s", w.URL)
+}
+
+// refresh waits for a new round, unless deletions have no delay.
+func (w *Watch) refresh(ctx context.Context) {
+	if w.guard.patience() == 0 {
+		return
+	}
+	ended := *w.next.Load()
+	w.wake()
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+}
+
+func (w *Watch) swapNext() *chan struct{} {
+	next := make(chan struct{})
+	return w.next.Swap(&next)
+}
+
+func (w *Watch) interval() time.Duration {
+	image := w.guard.Sys.Image.Load()
+	if image.Controller() == image.Self {
+		return twin.Interval(w.Delay(image))
+	}
+	return twin.PassiveInterval(w.Delay(image))
 }
 
 // expectsAnswer reports whether a twin may have had too little time to dispute the token.
@@ -90,15 +129,16 @@ func (w *Watch) run(ctx context.Context) {
 		case <-w.woken:
 		case <-timer.C:
 		}
-		image := w.guard.Sys.Image.Load()
+		ended, image := *w.swapNext(), w.guard.Sys.Image.Load()
 		if !active || !w.active(image) {
 			w.interrupt()
 			w.report(nil)
 		}
 		if active = w.active(image); active {
 			w.report(w.round(ctx, image))
-			timer.Reset(twin.Interval(w.Delay(image)))
+			timer.Reset(w.interval())
 		}
+		close(ended)
 	}
 }
 
@@ -108,7 +148,7 @@ func (w *Watch) interrupt() {
 }
 
 func (w *Watch) advance(token twin.Token, f twin.Findings) {
-	clock := w.clock.Load().Advance(token, f, w.guard.Sys.Now())
+	clock := w.clock.Load().Advance(token, f, w.guard.Sys.Now(), w.interval())
 	w.clock.Store(&clock)
 }
 

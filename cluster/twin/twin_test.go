@@ -52,10 +52,24 @@ func TestClockCountsOnlyTimeInWhichTwinCouldAnswer(t *testing.T) {
 		{"disputed", 3, 15, 2, Findings{Disputes: some}, false},
 	} {
 		now = now.Add(step.after * time.Second)
-		c = c.Advance(step.token, step.found, now)
+		c = c.Advance(step.token, step.found, now, LongestInterval)
 		if c.Total != step.total*time.Second || c.Settled(step.token, AnswerTime) != step.settled || c.Settled(7, AnswerTime) {
 			t.Errorf("%s: clock = %+v, want %d s, and settled = %v for its own token only", step.what, c, step.total, step.settled)
 		}
+	}
+}
+
+func TestClaimedTimeOutlastsOutageButNeitherStoreNorToken(t *testing.T) {
+	now, interval := time.Unix(1, 0), PassiveInterval(10*time.Minute)
+	next := func(c Clock, token Token, listed ...Claim) Clock {
+		now = now.Add(interval)
+		return c.Advance(token, Examine(token, listed), now, interval)
+	}
+	own := Claim{By: 1}
+	c := next(next(Clock{}, 1, own), 1, own)
+	got := []time.Duration{next(c.Interrupt(), 1, own).Claimed, next(c, 1).Claimed, next(c, 2, Claim{By: 2}).Claimed}
+	if want := []time.Duration{30 * time.Second, 0, 0}; !slices.Equal(got, want) {
+		t.Errorf("claimed time after an outage, in another store, and with another token = %v, want %v", got, want)
 	}
 }
 

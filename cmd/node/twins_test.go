@@ -304,3 +304,40 @@ func TestDowntimeAndRecoveryToOlderMetadataRaiseNoTwinAlarm(t *testing.T) {
 		u.awaitCount("old claims are deleted", func() []string { return u.objects("remote.storage.url", "claims", "") }, 1)
 	})
 }
+
+func TestDeletionWaitsAgainAfterShareIsMounted(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		u := newStoreUser(w, 1, twinStore, "file:///b").found()
+		store := w.Store(twinStore)
+		exchange := func(next map[string][]byte) map[string][]byte {
+			before := make(map[string][]byte)
+			for _, key := range store.Keys("") {
+				before[key] = store.Remove(key)
+			}
+			for key, content := range next {
+				_ = store.Put(w.T.Context(), key, content) // the store has no fault
+			}
+			return before
+		}
+		u.StopAtOnce()
+		share := exchange(nil)
+		u.Found()
+		// The mount comes at the worst time: the wait is over, and the controller is about to list the deleted topic.
+		var mounted atomic.Bool
+		w.Must("delete the topics", func(ctx context.Context) error {
+			return errors.Join(u.client.DeleteTopic(ctx, "kept"), u.client.DeleteTopic(ctx, "gone"))
+		})
+		time.Sleep(deleteDelay / 2)
+		store.SetFault(func(_, key string) error {
+			if strings.Contains(key, "/tiers/") && !mounted.Swap(true) {
+				exchange(share)
+			}
+			return nil
+		})
+		if time.Sleep(deleteDelay * 5 / 4); len(u.tiered()) != 2 {
+			w.T.Errorf("objects soon after the mount = %v, want both", u.tiered())
+		}
+		w.Patience = 3 * time.Minute
+		u.awaitCount("the records are deleted", u.tiered, 0)
+	})
+}
