@@ -2,6 +2,8 @@ package actors
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -262,7 +264,7 @@ func TestLogHasNoGapAfterTieringOffOnAndElection(t *testing.T) {
 	})
 }
 
-func TestHistoryOutlastsLossOfOldestLocalSegment(t *testing.T) {
+func TestLossOfOldestLocalSegmentStopsUploadsUntilOperatorTrims(t *testing.T) {
 	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
 		b.writeToTier(1)
 		b.hang()
@@ -277,9 +279,51 @@ func TestHistoryOutlastsLossOfOldestLocalSegment(t *testing.T) {
 		b.kill(1) // the next process must still know of the loss
 		b.bucket.SetFault(nil)
 		b.start(1)
-		if b.offload(); b.head().Start != 0 {
+		b.awaitProblem(1, "neither in the store nor on the leader's disk")
+		b.awaitWarning("stands still")
+		for offset, want := range map[wire.Offset]error{0: nil, 4: wire.KafkaStorageError} {
+			if f, _ := b.fetch(readCommitted(b.orders, offset)); !errors.Is(f.Err, want) {
+				t.Errorf("fetch at %d = %v, want %v", offset, f.Err, want)
+			}
+		}
+		b.trim(b.logOn(1, b.orders).StartOffset())
+		b.offload()
+		b.awaitNoWarning()
+	})
+}
+
+func TestHistoryOutlastsElectionAmongReplicasThatHaveLostTheirStarts(t *testing.T) {
+	withTierBed(t, 2, []wire.BrokerID{1, 2}, func(t *testing.T, b *tierBed) {
+		b.enable()
+		b.write(1)
+		b.offload()
+		time.Sleep(time.Second) // for the follower's proof
+		b.hang()
+		b.write(30)
+		time.Sleep(10 * time.Second) // for the checkpoints
+		lost := map[wire.BrokerID][]wire.Offset{1: {4}}
+		for offset := range wire.Offset(60) {
+			lost[2] = slices.Compact(append(lost[2], b.logOn(2, b.orders).SealedBelow(4+offset)))
+		}
+		b.kill(2)
+		b.kill(1)
+		for id, bases := range lost {
+			for _, base := range bases {
+				if err := b.disks[id].Remove(fmt.Sprintf("/data/orders-0/%020d.log", base)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		b.bucket.SetFault(nil)
+		b.start(1)
+		b.start(2)
+		b.awaitWarning("stands still")
+		b.move(2)
+		if time.Sleep(10 * time.Second); b.head().Start != 0 {
 			t.Errorf("head = %+v, want the start 0", b.head())
 		}
+		b.trim(b.logOn(1, b.orders).StartOffset())
+		b.await("broker 2 leads", func() bool { return b.lead().Self() == 2 })
 	})
 }
 

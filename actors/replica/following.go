@@ -146,8 +146,10 @@ func (r *replicaActor) onTruncate(ctx actor.Context, m *wire.Truncate) {
 }
 
 // followTruncate passes a Truncate to the rules. A Reset that removes or skips uploaded records waits for a proof.
+// A log that has lost its start needs none. But a Reset clears that loss, so it waits while the leader has a gap.
 func (r *replicaActor) followTruncate(m *wire.Truncate) {
-	if r.proof.reset = nil; m.Reset && !r.log.StartLost() && r.removable(m.To) < m.To {
+	lost := r.log.StartLost()
+	if r.proof.reset = nil; m.Reset && (lost && r.leavesGap(m.To) || !lost && r.removable(m.To) < m.To) {
 		r.proof.reset = m
 		return
 	}

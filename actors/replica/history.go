@@ -83,7 +83,7 @@ func (h history) read(
 		return wire.Records{}, nil, wire.OffsetOutOfRange
 	case offset >= r.Head.End:
 		return wire.Records{}, nil, wire.Errorf(wire.KafkaStorageError,
-			"the leader's disk lacks offset %d, and the leader has not searched remote storage for it yet", offset)
+			"the leader's disk lacks offset %d, and the leader has not found it in remote storage", offset)
 	case offset >= upTo:
 		return wire.Records{}, nil, nil
 	}

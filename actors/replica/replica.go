@@ -232,7 +232,7 @@ func (r *replicaActor) takeRole(ctx actor.Context) {
 // has lost records because of damage. When a broker registers, all its replicas leave the ISR. So a replica that is in the
 // ISR has caught up since then.
 func (r *replicaActor) clearLoss(isr []wire.BrokerID) {
-	if !r.log.LostDurable() || !slices.Contains(isr, r.sys.Self) || r.startsAboveTier() {
+	if !r.log.LostDurable() || !slices.Contains(isr, r.sys.Self) || r.leavesGap(r.log.StartOffset()) {
 		return
 	}
 	log, logger, owner, send := r.log, r.logger, r.owner, r.sys.Send

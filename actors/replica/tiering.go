@@ -79,16 +79,16 @@ func (r *replicaActor) yieldsToTier(msg *becomeLeader) bool {
 	return true
 }
 
-// startsAboveTier reports whether records are missing between the tier and the log. Until the head has settled that,
+// leavesGap reports whether records are missing between the tier and a local start. Until the head has settled that,
 // the log must remember whether its disk has lost them; see tier.Head.Reach.
-func (r *replicaActor) startsAboveTier() bool {
+func (r *replicaActor) leavesGap(start wire.Offset) bool {
 	head := r.partition.Tier()
-	return head != nil && !head.Empty() && r.log.StartOffset() > head.End
+	return head != nil && head.LeavesGap(start)
 }
 
 // acceptStart declares that no other replica will supply the records before a leader's log.
 func (r *replicaActor) acceptStart() {
-	if !r.startsAboveTier() {
+	if !r.leavesGap(r.log.StartOffset()) {
 		r.log.AcceptStart()
 	}
 }

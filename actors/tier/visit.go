@@ -207,16 +207,16 @@ func (v *visit) reachLog() error {
 	before, start := v.head, v.localStart()
 	p, certain := before.Reach(v.leader.LeaderEpoch, start, v.view.Log.StartLost())
 	if !certain {
-		return fmt.Errorf("since the recovery of the cluster, the offsets %d to %d are neither in the store nor on the leader's disk: "+
-			"put their objects back, or delete the records below offset %d", before.End, start-1, start)
+		if v.refresh() != nil || v.head != before { // a deletion of records has moved the local start
+			return errLater
+		}
+		v.waitsFor(wire.TierLog, v.t.Sys.Now())
+		return fmt.Errorf("the offsets %d to %d are neither in the store nor on the leader's disk: put their objects back, "+
+			"or let a replica lead that has them, or save the older records and delete all below offset %d", before.End, start-1, start)
 	}
 	err := v.commit(p)
-	switch {
-	case err != nil || before.Empty():
-	case p.Next.Empty():
+	if err == nil && !before.Empty() {
 		v.logger().Warn("log starts later, because this leader had deleted the older records before tiering was turned on", "offset", start)
-	default:
-		v.logger().Error("records are neither on the leader's disk nor in remote storage; consumers skip them", "from", before.End, "to", start)
 	}
 	return err
 }

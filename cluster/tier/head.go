@@ -93,17 +93,20 @@ func (h *Head) moveStart(to wire.Offset) {
 // Usually the leader has deleted the records between, and all older ones, before this tier began. Another replica still
 // had some of them, and has uploaded these. The log then starts later, so that it has no gap.
 //
-// Two cases are no reason to delete the history. If the leader's disk has lost its start, readers skip the lost records.
-// And after a recovery, the store may be incomplete: Reach returns false, and an operator has to decide.
+// Two cases are no reason to delete the history: the leader's disk has lost its start, or the store may be incomplete
+// after a recovery. Reach then returns false, and an operator has to decide.
 func (h *Head) Reach(epoch wire.LeaderEpoch, localStart wire.Offset, startLost bool) (Proposal, bool) {
-	p := h.Skip(localStart)
-	lost := startLost || epoch == h.Manifest.Epoch // the leader still had the records at its own last upload
-	if h.Empty() || localStart <= h.End || lost {
-		return p, true
+	p := h.Propose()
+	if localStart > h.End {
+		p.Next = h.Trim(localStart, wire.NoEpoch)
 	}
-	p.Next.moveStart(localStart)
-	return p, epoch-h.Manifest.Epoch < wire.RecoveredEpochs
+	lost := startLost || epoch == h.Manifest.Epoch // the leader still had the records at its own last upload
+	recovered := epoch-h.Manifest.Epoch >= wire.RecoveredEpochs
+	return p, !h.LeavesGap(localStart) || !lost && !recovered
 }
+
+// LeavesGap reports whether records are missing between the tier and a log with the given start.
+func (h *Head) LeavesGap(localStart wire.Offset) bool { return !h.Empty() && localStart > h.End }
 
 // Skip proposes to move the tier end up to the leader's local start, without an upload. The older records stay.
 func (h *Head) Skip(localStart wire.Offset) Proposal {

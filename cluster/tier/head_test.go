@@ -99,21 +99,20 @@ func TestOnlyLogWithRecordsOfTierContinuesIt(t *testing.T) {
 	}
 }
 
-func TestReachLeavesGapOnlyForRecordsThatDiskHasLost(t *testing.T) {
+func TestReachLeavesNoGapAndNeedsOperatorAfterLoss(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch         wire.LeaderEpoch
 		lost, certain bool
-		start         wire.Offset
 	}{
-		"deleted before the tiering": {1, false, true, 50},
-		"lost by the disk":           {1, true, true, 0},
-		"lost while leading":         {0, false, true, 0},
-		"missing after a recovery":   {wire.RecoveredEpochs, false, false, 50},
+		"deleted before the tiering": {1, false, true},
+		"lost by the disk":           {1, true, false},
+		"lost while leading":         {0, false, false},
+		"missing after a recovery":   {wire.RecoveredEpochs, false, false},
 	} {
 		p := newPartition(t, 2)
 		proposal, certain := p.head.Reach(c.epoch, 50, c.lost)
-		if p.accept(proposal); certain != c.certain || p.head.Start != c.start || p.head.End != 50 {
-			t.Errorf("%s: head = %+v, certain: %t; want the offsets %d to 50, %t", name, p.head, certain, c.start, c.certain)
+		if p.accept(proposal); certain != c.certain || p.head.Start != 50 || p.head.End != 50 {
+			t.Errorf("%s: head = %+v, certain: %t; want the start and the end 50, %t", name, p.head, certain, c.certain)
 		}
 	}
 }
