@@ -382,6 +382,50 @@ func TestRecoveryToMetadataFromBeforeTieringFindsHistory(t *testing.T) {
 	})
 }
 
+func TestRecoveryThatHasLostLaterTierWaitsForOperatorsChoice(t *testing.T) {
+	for name, c := range map[string]struct {
+		trimmed wire.Offset
+		later   bool
+	}{"later tier": {0, true}, "later tier after an empty one": {8, true}, "recovered tier": {8, false}} {
+		t.Run(name, func(t *testing.T) {
+			withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+				b.enable()
+				b.write(2)
+				b.offload()
+				b.trim(c.trimmed)
+				time.Sleep(time.Second)
+				chosen := b.head().ID
+				b.kill(1)
+				old := b.copyOfStoppedDisk(1)
+				b.start(1)
+				b.set("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+				b.enable()
+				b.write(3)
+				b.offload()
+				var want []fetchedBatch
+				if c.later {
+					chosen, want = b.head().ID, b.readAll()
+				}
+				folder := b.lead().tiers.Reader(b.tp(), nil).Folder.Prefix(chosen)
+				b.kill(1)
+				b.disks[1] = old
+				b.recoverCluster()
+				b.start(1)
+				b.awaitProblem(1, folder+" (ends at")
+				_ = b.bucket.Put(t.Context(), folder+"chosen-1", nil) // the store has no fault
+				b.expectBatches(want)
+				b.write(1)
+				want = b.readAll()
+				b.offload()
+				b.expectBatches(want)
+				if head := b.head(); head.Bytes != int64(len(want)*len(want[0].bytes)) {
+					t.Errorf("head = %+v, want the size of %d batches", head, len(want))
+				}
+			})
+		})
+	}
+}
+
 func TestHistoryIsFoundInStoreThatIsMountedAfterRecovery(t *testing.T) {
 	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
 		b.write(2)

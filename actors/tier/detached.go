@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/tier"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/remote"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -89,17 +91,72 @@ func (t *Tiers) longestDetached(ctx context.Context, tp wire.TopicPartition, ids
 		if !t.Sys.Image.Load().Detached(tp, id) {
 			continue
 		}
-		found, err := t.folder(tp).Find(ctx, 0, id)
+		head, err := storedHead(ctx, t.folder(tp), id)
 		if err != nil {
 			return 0, err
 		}
-		p, _, err := (&tier.Head{ID: id, Doubted: true}).Adopt(0, 0, found)
-		if err != nil {
-			return 0, err
-		}
-		if p.Next.End > longest.End {
-			longest = p.Next
+		if head.End > longest.End {
+			longest = head
 		}
 	}
 	return longest.ID, nil
+}
+
+// storedHead returns the head of a tier by its objects alone.
+func storedHead(ctx context.Context, folder remote.Folder, id tier.ID) (tier.Head, error) {
+	found, err := folder.Find(ctx, 0, id)
+	if err != nil {
+		return tier.Head{}, err
+	}
+	p, _, err := (&tier.Head{ID: id, Doubted: true}).Adopt(0, 0, found)
+	return p.Next, err
+}
+
+// rivals returns the partition's other tiers that have records beyond the head.
+func (v *visit) rivals() (rivals []tier.Head, _ error) {
+	stored, err := remote.TiersOf(v.ctx, v.folder.Store, v.folder.Cluster, v.leader.Topic)
+	for _, id := range stored[v.leader.Partition] {
+		if id == v.head.ID || id == v.head.Manifest.Tier || v.image.TierDropped(v.leader.TopicPartition, id) {
+			continue
+		}
+		head, err := storedHead(v.ctx, v.folder, id)
+		if err != nil {
+			return nil, err
+		}
+		if head.End > v.head.End {
+			rivals = append(rivals, head)
+		}
+	}
+	return rivals, err
+}
+
+// choose returns the proposal for a doubted head: the given one, unless the partition continues with a rival. The lost
+// metadata may have begun that tier, but so may a copy of the cluster. Only an operator knows, and answers with a file.
+func (v *visit) choose(own tier.Proposal) (tier.Proposal, error) {
+	rivals, err := v.rivals()
+	if err != nil || len(rivals) == 0 {
+		return own, err
+	}
+	name := fmt.Sprintf("chosen-%d", v.image.RecoveryEpoch())
+	var folders []string
+	var chosen []tier.Head
+	for _, head := range append(rivals, own.Next) {
+		prefix := v.folder.Prefix(head.ID)
+		folders = append(folders, fmt.Sprintf("%s (ends at offset %d)", prefix, head.End))
+		listed, err := v.folder.Store.List(v.ctx, prefix)
+		if err != nil {
+			return own, err
+		}
+		if slices.ContainsFunc(listed, func(o objects.Object) bool { return o.Key == prefix+name }) {
+			chosen = append(chosen, head)
+		}
+	}
+	switch {
+	case len(chosen) != 1:
+		return own, fmt.Errorf("the store has several histories of this partition, and the recovered metadata names only the last of %s: "+
+			"put a file with the name %s into the one folder that this cluster used before the recovery", strings.Join(folders, ", "), name)
+	case chosen[0].ID == v.head.ID:
+		return own, nil
+	}
+	return v.head.Switch(chosen[0]), nil
 }

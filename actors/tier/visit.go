@@ -244,6 +244,9 @@ func (v *visit) survey() error {
 		return err
 	}
 	p, needed, err := before.Adopt(epoch, v.localStart(), found)
+	if err == nil && before.Doubted {
+		p, err = v.choose(p)
+	}
 	if err != nil || !needed {
 		return err
 	}

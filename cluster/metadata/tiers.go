@@ -68,6 +68,12 @@ func (img *Image) FilledTiers() iter.Seq2[wire.TopicPartition, tier.Head] {
 // DroppedTiers yields the tiers whose objects may still exist.
 func (img *Image) DroppedTiers() iter.Seq[DroppedTier] { return img.tiers.dropped.all() }
 
+// TierDropped reports whether DroppedTiers yields a tier.
+func (img *Image) TierDropped(tp wire.TopicPartition, id tier.ID) bool {
+	_, dropped := img.tiers.dropped.find(atDropped(DroppedTier{tp, id}))
+	return dropped
+}
+
 // HasDroppedTiers reports whether DroppedTiers yields any.
 func (img *Image) HasDroppedTiers() bool { return img.tiers.dropped.len() > 0 }
 

@@ -21,10 +21,9 @@ func (img *Image) Detached(tp wire.TopicPartition, id tier.ID) bool {
 	}
 	t, p, _ := img.partition(tp.Topic, tp.Partition)
 	head, _ := img.Tier(tp)
-	_, dropped := img.tiers.dropped.find(atDropped(DroppedTier{tp, id}))
 	// An operator may have turned tiering off since the recovery. A folder from before a fork outlasts that.
 	givenUp := !p.recovered() && isOn(t.configs, keyDeleteOnDisable)
-	return head.ID == 0 && !dropped && !givenUp
+	return head.ID == 0 && !img.TierDropped(tp, id) && !givenUp
 }
 
 // Decide implements Command.

@@ -67,6 +67,13 @@ func (h *Head) Adopt(epoch wire.LeaderEpoch, localStart wire.Offset, found Found
 	return p, h.Doubted || outdated || best.Manifest != h.Manifest, nil
 }
 
+// Switch proposes to continue a doubted head with the records of another tier, which ends later. It forks, so the
+// objects of both tiers stay.
+func (h *Head) Switch(other Head) Proposal {
+	other.ID, other.Sequence = h.ID, max(h.Sequence, other.Sequence)+1
+	return Proposal{Next: other, Previous: h.Sequence, Fork: true}
+}
+
 // newest describes the first of the manifests whose last object exists. Two attempts of one upload have the same
 // sequence number and epoch. Either may have been accepted, so the longer one wins.
 func (h *Head) newest(manifests []Name, exists map[Name]bool, found *Found) (best Head, err error) {

@@ -57,8 +57,9 @@ func (h *Head) Accept(p Proposal, fresh ID) (Head, error) {
 	next := p.Next
 	// Trim can empty the tier without a new sequence number. The old manifest is garbage from then on.
 	revives := h.Empty() && !next.Empty() && next.Manifest.Sequence <= h.Sequence
+	switches := h.Doubted && p.Fork // another tier has its own sequence numbers
 	switch {
-	case next.ID != h.ID || p.Previous != h.Sequence || revives:
+	case next.ID != h.ID || p.Previous != h.Sequence || revives && !switches:
 		return *h, wire.Errorf(wire.InvalidUpdateVersion, "the tier has changed since the leader made its proposal")
 	case next.Sequence <= h.Sequence || next.End < h.End || next.Start > next.End:
 		return *h, wire.Errorf(wire.InvalidRequest, "the tier ends at offset %d, and cannot have the offsets %d to %d",
