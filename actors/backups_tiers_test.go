@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire"
@@ -284,12 +285,21 @@ func TestBackupNeedsOtherStoreOfTiersOnlyForRecordsThatItLacks(t *testing.T) {
 	})
 }
 
-func TestBackupSkipsGapsOfTier(t *testing.T) {
+func TestBackupSkipsOnlyGapsThatEarlierVersionHasAccepted(t *testing.T) {
 	for _, same := range []bool{true, false} {
 		withBackedUpTier(t, 1, same, func(t *testing.T, cl *backedUpTier) {
 			cl.upload("a")
 			cl.put(cl.orders, "lost", someValue)
 			if err := cl.any().partitions.View(cl.orders, 0).Log.AdvanceStart(2); err != nil {
+				t.Fatal(err)
+			}
+			tp := wire.TopicPartition{Topic: cl.orders}
+			if end, _ := cl.any().partitions.Cut(&wire.CutPartition{TopicPartition: tp}); !strings.Contains(fmt.Sprint(end.Err), "offsets 1 to 1") {
+				t.Errorf("cut of a log with a gap = %v, want an error with the missing offsets", end.Err)
+			}
+			head, _ := cl.any().sys.Image.Load().Tier(tp)
+			leader := metadata.TierLeader{TopicPartition: tp, Broker: 1, LeaderEpoch: head.Manifest.Epoch}
+			if err := cl.any().tiers.Controller.AskForError(t.Context(), metadata.AdvanceTier{TierLeader: leader, Proposal: head.Skip(2)}); err != nil {
 				t.Fatal(err)
 			}
 			cl.expectInBackup(t, cl.backUp().ID, "0[ 0:a ]2")

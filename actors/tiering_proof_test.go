@@ -320,7 +320,7 @@ func TestHistoryOutlastsElectionAmongReplicasThatHaveLostTheirStarts(t *testing.
 		b.awaitWarning("stands still")
 		b.move(2)
 		if time.Sleep(10 * time.Second); b.head().Start != 0 {
-			t.Errorf("head = %+v, want the start 0", b.head())
+			t.Fatalf("head = %+v, want the start 0", b.head())
 		}
 		b.trim(b.logOn(1, b.orders).StartOffset())
 		b.await("broker 2 leads", func() bool { return b.lead().Self() == 2 })

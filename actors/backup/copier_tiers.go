@@ -34,7 +34,7 @@ func (r tieredRecords) AppendTo(
 		return r.Hold.AppendTo(b, offset, upTo, maxBytes)
 	}
 	longer, err := r.download(b, offset, maxBytes)
-	if err == nil && len(longer) == len(b) { // the tier has a gap; see tier.Head.Skip
+	if err == nil && len(longer) == len(b) { // an earlier version has left a gap in the tier
 		if r.Start < upTo {
 			return r.Hold.AppendTo(b, r.Start, upTo, maxBytes)
 		}

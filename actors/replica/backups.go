@@ -26,10 +26,14 @@ func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Held) {
 	if head != nil {
 		start, bytes = head.LogStart(start), bytes+head.Bytes
 	}
-	unsurveyed := head != nil && !head.Empty() && head.End < hold.Start // the store may have the records between
 	view, _, err := ps.leading(q.Topic, q.Partition, first.LeaderEpoch)
-	if err == nil && (!view.CaughtUp || unsurveyed) {
+	switch {
+	case err != nil:
+	case !view.CaughtUp:
 		err = wire.OffsetNotAvailable
+	case head != nil && head.LeavesGap(hold.Start): // the leader may still find the records in the store
+		err = wire.Errorf(wire.OffsetNotAvailable, "the offsets %d to %d are neither in the tier nor on the leader's disk: see troupe cluster health",
+			head.End, hold.Start-1)
 	}
 	if err != nil {
 		hold.Release()
