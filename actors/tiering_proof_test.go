@@ -98,10 +98,10 @@ func (b *tierBed) awaitNoWarning() {
 	b.awaitAtMost(time.Minute, "the warning has ended", func() bool { time.Sleep(time.Second); return !b.warns(wire.TierWarningPrefix) })
 }
 
-func (b *tierBed) awaitProblem(leader wire.BrokerID, text string) {
+func (b *tierBed) awaitProblem(text string) {
 	b.t.Helper()
-	b.await("the leader reports: "+text, func() bool {
-		s, _ := b.members[leader].tiers.Status(b.tp())
+	b.await("broker 1 reports: "+text, func() bool {
+		s, _ := b.members[1].tiers.Status(b.tp())
 		return strings.Contains(s.Problem, text)
 	})
 }
@@ -164,7 +164,7 @@ func TestFirstUploadWaitsUntilBrokersShareStore(t *testing.T) {
 		m := b.startWith(2, objectstest.NewMemory())
 		b.write(5)
 		b.enable()
-		b.awaitProblem(1, "brokers 1 and 2 do not see the same store")
+		b.awaitProblem("brokers 1 and 2 do not see the same store")
 		b.awaitObjects(0, 0)
 		m.mount(b.bucket)
 		b.offload()
@@ -279,7 +279,7 @@ func TestLossOfOldestLocalSegmentStopsUploadsUntilOperatorTrims(t *testing.T) {
 		b.kill(1) // the next process must still know of the loss
 		b.bucket.SetFault(nil)
 		b.start(1)
-		b.awaitProblem(1, "neither in the store nor on the leader's disk")
+		b.awaitProblem("neither in the store nor on the leader's disk")
 		b.awaitWarning("stands still")
 		for offset, want := range map[wire.Offset]error{0: nil, 4: wire.KafkaStorageError} {
 			if f, _ := b.fetch(readCommitted(b.orders, offset)); !errors.Is(f.Err, want) {
@@ -361,7 +361,7 @@ func TestRecoveredClusterWaitsWhileStoreIsEmpty(t *testing.T) {
 			b.writeToTier(uploaded)
 			want := b.recoverToNow()
 			m := b.startWith(1, objectstest.NewMemory())
-			b.awaitProblem(1, "no sign that this cluster has used it")
+			b.awaitProblem("no sign that this cluster has used it")
 			m.mount(b.bucket)
 			b.expectBatches(want)
 		})
@@ -411,7 +411,7 @@ func TestRecoveryThatHasLostLaterTierWaitsForOperatorsChoice(t *testing.T) {
 				b.disks[1] = old
 				b.recoverCluster()
 				b.start(1)
-				b.awaitProblem(1, folder+" (ends at")
+				b.awaitProblem(folder+" (ends at")
 				_ = b.bucket.Put(t.Context(), folder+"chosen-1", nil) // the store has no fault
 				b.expectBatches(want)
 				b.write(1)
