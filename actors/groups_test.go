@@ -223,6 +223,20 @@ func (cl *cluster) coordinator(group wire.GroupID) (found *testBroker) {
 	return found
 }
 
+func TestBrokerThatHasNamedItselfAsCoordinatorDoesNotSendClientAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := startCluster(t, 1)
+		defer cl.end()
+		cl.awaitReady()
+		c := cl.coordinatorBy(cl.any(), "billing")
+		for i := range 200 { // most partitions of the new topic are not open yet
+			if _, err := c.groups.Shard(wire.GroupID(fmt.Sprint(i))); err != nil && !errors.Is(err, wire.CoordinatorLoadInProgress) {
+				t.Fatalf("coordinator of group %d: %v, want it ready or loading", i, err)
+			}
+		}
+	})
+}
+
 func TestConcurrentRequestsCreateTheOffsetsTopicOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startCluster(t, 3)

@@ -103,16 +103,29 @@ const (
 // Of returns the shard of a partition, or nil if this broker has none. It also returns an error if the shard cannot serve
 // clients. The function partition receives the number of partitions of the topic, and chooses the partition.
 func (s *Shards) Of(partition func(partitions int32) int32) (*Shard, error) {
-	all := s.All()
-	if len(all) == 0 {
-		return nil, wire.NotCoordinator
+	var shard *Shard
+	if all := s.All(); len(all) > 0 {
+		shard = all[partition(int32(len(all)))]
 	}
-	shard := all[partition(int32(len(all)))]
+	if shard == nil && s.expects(partition) {
+		return nil, wire.CoordinatorLoadInProgress // with NOT_COORDINATOR, librdkafka's first request for offsets fails
+	}
 	err := shard.Ready()
 	if err != nil && shard != nil && s.MayAnswer(shard) != nil {
 		err = wire.NotCoordinator // another broker may be the coordinator now: the client should look it up, not wait
 	}
 	return shard, err
+}
+
+// expects reports whether the metadata sends clients to this broker for a partition, whose replica may still be opening.
+func (s *Shards) expects(partition func(partitions int32) int32) bool {
+	image := s.Sys.Image.Load()
+	topic, ok := image.Topic(s.Topic)
+	if !ok {
+		return false
+	}
+	state, ok := image.Partition(topic.ID, partition(topic.Partitions))
+	return ok && state.Leader == s.Sys.Self && s.Leased()
 }
 
 // Enter counts a request that waits for the shard. It returns false if too many requests or records wait already. The
