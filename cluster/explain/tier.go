@@ -89,6 +89,9 @@ func (p *Partition) stall(s *wire.TierStatus, effect string) wire.Finding {
 		f.Command = fmt.Sprintf("troupe cluster config describe %s --broker %d", key, p.Leader)
 	case wire.TierStore:
 		because("The store is slow, or broker %d cannot use it.", p.Leader)
+		if s.LocalStart > s.Start {
+			because("Consumers also need the store for the records below offset %s.", grouped(int64(s.LocalStart)))
+		}
 		f.Advice, f.Command = storeAdvice, "troupe doctor"
 	case wire.TierController:
 		because("The controller has to record each change in the store, and has not accepted the last one of broker %d.", p.Leader)

@@ -134,13 +134,13 @@ func (c BeginRestore) validate(img *Image) error {
 	case c.Topic != "":
 		return (&creation{img: img}).validateName(c.As)
 	}
-	if name := img.FirstUserTopic(); name != "" {
-		return wire.Errorf(wire.InvalidRequest, "this cluster has the topic %s: a whole backup needs a new cluster without topics, "+
-			"so delete the topic if a client has created it by accident; a single topic can be restored here", name)
-	}
 	if img.restore.Topics() > 0 && img.restore.Topic == "" {
 		return wire.Errorf(wire.InvalidRequest, "backup %s was restored into this cluster: "+
 			"a whole backup needs a new cluster with empty directories; a single topic can be restored here", img.restore.Backup)
+	}
+	if name := img.FirstUserTopic(); name != "" {
+		return wire.Errorf(wire.InvalidRequest, "this cluster has the topic %s: a whole backup needs a new cluster without topics, "+
+			"so delete the topic only if a client has created it by accident in a new cluster; a single topic can be restored here", name)
 	}
 	if c.Cluster == img.clusterID {
 		return wire.Errorf(wire.InvalidRequest,

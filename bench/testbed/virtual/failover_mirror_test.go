@@ -70,7 +70,6 @@ func (p *pair) awaitCopy() {
 		return cmp.Or(p.followAdvice(m), caughtUp(m, logs))
 	})
 	p.standby.expect("records that only the standby had, and that no status has named", p.primary.acknowledged.contain(p.standby.kept()))
-	maps.Copy(p.primary.trimmed, p.standby.trimmed)
 	p.standby.ledger = p.primary.clone()
 	p.standby.check("after the copy")
 	if p.T.Failed() {
