@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 
 	"github.com/troupe-mq/troupe/bench/history"
