@@ -37,14 +37,15 @@ type ledger struct {
 	trimmed      map[record]bool         // deleted by a client
 	saved        map[position]bool       // saved by the operator, before the restart of a mirrored partition
 	committed    map[history.Place]int64 // by consumerGroup
+	consumed     records                 // by consumerGroup, also before a failover has set it back
 }
 
 func newLedger() ledger {
-	return ledger{records{}, map[record]time.Time{}, map[record]bool{}, map[position]bool{}, map[history.Place]int64{}}
+	return ledger{records{}, map[record]time.Time{}, map[record]bool{}, map[position]bool{}, map[history.Place]int64{}, records{}}
 }
 
 func (l ledger) clone() ledger {
-	return ledger{maps.Clone(l.acknowledged), maps.Clone(l.written), maps.Clone(l.trimmed), maps.Clone(l.saved), maps.Clone(l.committed)}
+	return ledger{maps.Clone(l.acknowledged), maps.Clone(l.written), maps.Clone(l.trimmed), maps.Clone(l.saved), maps.Clone(l.committed), maps.Clone(l.consumed)}
 }
 
 // superseded selects the records that compaction may remove at any time.
@@ -203,6 +204,7 @@ func (s *site) consume(logs map[history.Place]span) {
 			}
 		}
 	}
+	maps.Copy(s.consumed, s.acknowledged.without(func(at position, _ record) bool { return at.offset >= s.committed[at.Place] }))
 	s.Await("commit offsets", func(ctx context.Context) error { return s.admin.CommitOffsets(ctx, consumerGroup, commits...) })
 }
 
@@ -227,7 +229,12 @@ func (s *site) takeOverGroups(known ledger) {
 	for place, unread := range s.committed {
 		offset, has := offsets[place]
 		_, wanted := known.committed[place]
-		valid := span{before[place].start, min(max(unread, after[place].start), after[place].end) + 1}
+		valid := span{before[place].start, after[place].end + 1}
+		for at, r := range s.kept() {
+			if at.Place == place && at.offset >= unread && s.consumed[at] != r {
+				valid.end = min(valid.end, at.offset+1)
+			}
+		}
 		if unread < after[place].start { // the group had missed records in the other site, too
 			valid.start = 0
 		}
