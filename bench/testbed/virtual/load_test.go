@@ -44,6 +44,8 @@ type load struct {
 	shareStart  map[history.Place]int64  // start offsets of shareGroup
 	erased      map[string]time.Duration // acknowledgement of the tombstone, by key
 	backups     []backup
+
+	next sync.Map // by the name of a consumer, the position that it reads next
 }
 
 // backup is a finished backup.
@@ -221,12 +223,14 @@ func (l *load) startProducer(t topic) {
 	})
 }
 
+func consumerOf(place history.Place) string { return "the consumer of " + place.String() }
+
 // startConsumer starts a consumer that follows the end of a topic.
 func (l *load) startConsumer(t topic) {
 	readers, advanced := map[int32]*history.Reader{}, map[int32]func(){}
 	for _, place := range t.places() {
 		readers[place.Partition] = l.recorder.NewReader(l.now(), history.Reading{Client: "consumer", Place: place})
-		advanced[place.Partition] = l.progress.add("the consumer of "+place.String(), t.replicas)
+		advanced[place.Partition] = l.progress.add(consumerOf(place), t.replicas)
 	}
 	l.readers.Go(func() {
 		c := l.newClient(kgo.ConsumeTopics(t.name))
@@ -237,6 +241,7 @@ func (l *load) startConsumer(t topic) {
 			for r := range fetches.RecordsAll() {
 				readers[r.Partition].Read(l.now(), r.Offset, r.Value)
 				readers[r.Partition].Flush(l.now())
+				l.next.Store(consumerOf(placeOf(r)), position{placeOf(r), r.Offset + 1})
 				advanced[r.Partition]()
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
@@ -64,9 +65,14 @@ func (p *progress) since(t time.Time) func(context.Context) error {
 // expectProgress lets a time pass, and fails if a client of topics with three replicas stops for progressLimit within it.
 func (s *scenario) expectProgress(check string, d time.Duration) {
 	s.T.Helper()
+	s.expectProgressExcept(func(string) bool { return false }, check, d)
+}
+
+func (s *scenario) expectProgressExcept(excused func(client string) bool, check string, d time.Duration) {
+	s.T.Helper()
 	began := time.Now()
 	for time.Sleep(progressLimit); time.Since(began) <= d; time.Sleep(time.Second) {
-		if names := s.load.progress.stalled(time.Now().Add(-progressLimit), 3); len(names) > 0 {
+		if names := slices.DeleteFunc(s.load.progress.stalled(time.Now().Add(-progressLimit), 3), excused); len(names) > 0 {
 			s.T.Errorf("%s %s: %q have stood still for %v", clock(), check, names, progressLimit)
 			return
 		}
@@ -87,11 +93,22 @@ func (s *scenario) oneFaultyBroker() {
 // faultyStores checks that clients at the ends of the logs do not depend on a store. Often all brokers then start with the fault.
 func (s *scenario) faultyStores() {
 	defer s.disturbStores()()
-	s.expectProgress("progress", progressLimit+5*time.Second)
+	s.expectProgressExcept(s.needsStore, "progress", progressLimit+5*time.Second)
 	if s.oneIn(2) {
 		s.blackout()
 		s.pause(20 * time.Second)
 	}
+}
+
+// needsStore reports whether a client is a consumer whose next record has left the disk of its leader.
+func (s *scenario) needsStore(client string) bool {
+	next, _ := s.load.next.Load(client)
+	at, ok := next.(position)
+	if !ok {
+		return false
+	}
+	start, _, err := s.admin.ListOffset(within(3*time.Second), at.Topic, at.Partition, wire.EarliestLocalTimestamp)
+	return err == nil && at.offset < int64(start)
 }
 
 // checkHonesty kills a second broker if any broker says that the cluster survives that. It prefers a voter.
