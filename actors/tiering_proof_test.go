@@ -411,7 +411,7 @@ func TestRecoveryThatHasLostLaterTierWaitsForOperatorsChoice(t *testing.T) {
 				b.disks[1] = old
 				b.recoverCluster()
 				b.start(1)
-				b.awaitProblem(folder+" (ends at")
+				b.awaitProblem(folder + " (ends at")
 				_ = b.bucket.Put(t.Context(), folder+"chosen-1", nil) // the store has no fault
 				b.expectBatches(want)
 				b.write(1)
