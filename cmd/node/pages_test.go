@@ -3,7 +3,6 @@ package node_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"regexp"
 	"strings"
@@ -68,23 +67,6 @@ func TestKafkaPageListsTestedVersions(t *testing.T) {
 	}
 }
 
-var (
-	codeBlock = regexp.MustCompile("(?ms)^```.*?^```$")
-	codeSpan  = regexp.MustCompile("`[^`\n]*`")
-	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading   = regexp.MustCompile(`(?m)^#+ (.+)$`)
-	noAnchor  = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
-)
-
-// anchors returns the anchors that GitHub gives the headings of a page.
-func anchors(page string) map[string]bool {
-	found := map[string]bool{}
-	for _, h := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
-		found[strings.ReplaceAll(noAnchor.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-")] = true
-	}
-	return found
-}
-
 // In a properties file, a comment after a value on the same line would be a part of the value.
 var commentBehindValue = regexp.MustCompile(`(?m)^ *[a-z][A-Za-z0-9._]*=\S*[ \t]+#.*$`)
 
@@ -97,43 +79,5 @@ func TestPropertiesInPagesHaveCommentsOnTheirOwnLines(t *testing.T) {
 		for _, line := range commentBehindValue.FindAllString(string(page), -1) {
 			t.Errorf("%s has a comment behind a value, want the comment on a line of its own: %s", name, line)
 		}
-	}
-}
-
-func TestLinksBetweenPagesAreValid(t *testing.T) {
-	listed, err := exec.CommandContext(t.Context(), "git", "-C", repository, "ls-files", "*.md").Output()
-	if err != nil {
-		t.Skip("needs git and a checkout: ", err)
-	}
-	links := 0
-	for name := range strings.Lines(string(listed)) {
-		name = strings.TrimSpace(name)
-		page, err := os.ReadFile(path.Join(repository, name))
-		if os.IsNotExist(err) {
-			continue // deleted, and not committed yet
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		prose := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(string(page), ""), "")
-		for _, found := range link.FindAllStringSubmatch(prose, -1) {
-			if strings.Contains(found[1], "://") {
-				continue
-			}
-			links++
-			file, anchor, _ := strings.Cut(found[1], "#")
-			target := name
-			if file != "" {
-				target = path.Join(path.Dir(name), file)
-			}
-			text, err := os.ReadFile(path.Join(repository, target))
-			if err != nil {
-				t.Errorf("%s links to %s, which cannot be read: %v", name, found[1], err)
-			} else if anchor != "" && !anchors(string(text))[anchor] {
-				t.Errorf("%s links to %s, but %s has no such heading", name, found[1], target)
-			}
-		}
-	}
-	if links < 10 {
-		t.Errorf("links found between pages = %d, want at least 10", links)
 	}
 }

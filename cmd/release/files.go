@@ -31,13 +31,11 @@ func (r *release) archives(context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"LICENSE", "README.md"} {
-		content, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		shared = append(shared, file{name, content, 0o644})
+	manual, err := readManual(os.DirFS("."))
+	if err != nil {
+		return err
 	}
+	shared = append(shared, manual...)
 	for _, platform := range r.platforms {
 		program, err := os.ReadFile(r.program(platform))
 		if err != nil {

@@ -69,13 +69,15 @@ func TestInstalledPackageRunsBrokerWithSettingsOfSystemdUnit(t *testing.T) {
 	}
 }
 
-// checkDocuments checks that a package has man pages and the scripts for shell completion. It reads the package itself, because dpkg
+// checkDocuments checks that a package has the manual, man pages and the scripts for shell completion. It reads the package itself, because dpkg
 // installs no man pages in many containers.
 func checkDocuments(t *testing.T, deb string) {
 	t.Helper()
 	root := t.TempDir()
 	command(t, "", "dpkg-deb", "--extract", deb, root)
 	for path, want := range map[string]string{
+		"/usr/share/doc/troupe/cmd/OPERATING.md":           "finish-upgrade",
+		"/usr/share/doc/troupe/cmd/exposition/alerts.yml":  "alert: Troupe",
 		"/usr/share/man/man1/troupe.1.gz":                  ".SH NAME",
 		"/usr/share/man/man1/troupe-broker.1.gz":           ".SH NAME",
 		"/usr/share/man/man1/troupe-topic-create.1.gz":     ".SH NAME",

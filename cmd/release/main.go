@@ -4,7 +4,7 @@
 //
 // It writes to the directory dist:
 //
-//	troupe-1.2.0-linux-amd64.tar.gz, ...   program, man pages and completion for each system
+//	troupe-1.2.0-linux-amd64.tar.gz, ...   program, manual, man pages and completion for each system
 //	troupe_1.2.0_amd64.deb, *.rpm          packages for Linux; cmd/release/nfpm.yaml lists their content
 //	container/                             Dockerfile with the programs for it, and compose files
 //	troupe-1.2.0.tgz                       Helm chart
@@ -176,6 +176,10 @@ func (r *release) packages(ctx context.Context) error {
 	if err := compressPages(filepath.Join(r.share(), "man"), filepath.Join(r.staging, "pages")); err != nil {
 		return err
 	}
+	manual := filepath.Join(r.staging, "manual")
+	if err := copyManual(manual); err != nil {
+		return err
+	}
 	for _, platform := range r.platforms {
 		arch, linux := strings.CutPrefix(platform, "linux/")
 		if !linux {
@@ -183,7 +187,7 @@ func (r *release) packages(ctx context.Context) error {
 		}
 		for _, format := range []string{"deb", "rpm"} {
 			pack := exec.CommandContext(ctx, "go", "run", nfpm, "package", "--config", "cmd/release/nfpm.yaml", "--packager", format, "--target", r.out)
-			err := run(pack, "ARCH="+arch, "VERSION="+r.number(),
+			err := run(pack, "ARCH="+arch, "VERSION="+r.number(), "MANUAL="+manual,
 				"PROGRAM="+r.program(platform), "SHARE="+r.share(), "PAGES="+filepath.Join(r.staging, "pages"))
 			if err != nil {
 				return fmt.Errorf("%s package for %s: %w", format, platform, err)

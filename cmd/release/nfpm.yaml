@@ -20,6 +20,7 @@ contents:
   # Only root and the group troupe can read server.properties, because it can contain passwords. An upgrade keeps the operator's changes.
   - {src: cmd/release/linux/server.properties, dst: /etc/troupe/server.properties, type: config|noreplace, file_info: {mode: 0640, group: troupe}}
   - {dst: /var/lib/troupe, type: dir, file_info: {mode: 0750, owner: troupe, group: troupe}}
+  - {src: "${MANUAL}", dst: /usr/share/doc/troupe, type: tree, expand: true}
   - {src: cmd/release/linux/copyright, dst: /usr/share/doc/troupe/copyright, file_info: {mode: 0644}}
   - {src: "${PAGES}", dst: /usr/share/man/man1, type: tree, expand: true}
   - {src: "${SHARE}/completion/troupe.bash", dst: /usr/share/bash-completion/completions/troupe, expand: true, file_info: {mode: 0644}}
