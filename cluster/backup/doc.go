@@ -19,4 +19,6 @@
 //   - No committed offset and no progress of a share group in a backup is above the end of its partition.
 //   - The pieces of a partition cover its offsets without a gap, and give each key of a compacted topic its value at the cut.
 //   - The newest backup never expires.
+//
+// DESIGN.md explains the design.
 package backup

@@ -21,4 +21,6 @@
 // [Place] and [Choose] choose brokers for new replicas, and [Spread] plans a reassignment for an operator.
 //
 // Start with planner.go.
+//
+// DESIGN.md explains the design.
 package balance

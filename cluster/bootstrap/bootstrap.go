@@ -33,6 +33,8 @@
 // The file copies.go has the rules that protect a running cluster from copies of its directories.
 //
 // The functions are pure: package node contacts the addresses, calls Decide, and performs the decision.
+//
+// DESIGN.md explains the design.
 package bootstrap
 
 import (

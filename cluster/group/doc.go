@@ -69,4 +69,6 @@
 //	embedded.go             metadata that consumers exchange through a classic group
 //
 // Other packages have the log (storage), the actors (actors/group), and the formats of requests (wire/kafka).
+//
+// DESIGN.md explains the design.
 package group

@@ -43,7 +43,7 @@
 //	mirrors.go                    mirrors of other clusters, and their topics
 //	local_access.go               users, ACLs and quotas; the packages access and quota have their rules
 //
-// cluster/DESIGN.md explains the design.
+// DESIGN.md explains the design.
 //
 // The controller also has state that is not in the log. A new controller begins without this state. Three types hold it.
 // They use no clock, so the controller passes the time to them:

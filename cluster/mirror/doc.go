@@ -23,4 +23,6 @@
 //   - A group that continues at its offset repeats records at worst.
 //   - A planned promotion loses nothing. A forced one needs nothing from the source.
 //   - Local leader epochs are above the source's, and the producer ids of the two clusters differ.
+//
+// DESIGN.md explains the design.
 package mirror

@@ -55,4 +55,6 @@
 // Package cluster/sim runs these rules with simulated faults, and shows which invariant breaks when a rule is disabled.
 // Other packages have the log itself (storage), the replica actor (actors/replica), and the election of leaders
 // (metadata).
+//
+// DESIGN.md explains the design.
 package replica

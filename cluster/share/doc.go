@@ -58,4 +58,6 @@
 //
 // Other packages have the actors (actors/replica, actors/share), the members of the groups (cluster/group), and the formats of requests
 // (wire/kafka).
+//
+// DESIGN.md explains the design.
 package share

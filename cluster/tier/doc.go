@@ -20,4 +20,6 @@
 //   - An object is deleted only if no later head can name it (sweep.go).
 //
 // Begin with head.go and manifest.go. adopt.go handles metadata that is older than the store.
+//
+// DESIGN.md explains the design.
 package tier

@@ -51,4 +51,6 @@
 //
 // Other packages have the log (storage), the actors (actors/transaction), and what a marker changes in a partition
 // (cluster/replica).
+//
+// DESIGN.md explains the design.
 package txn
