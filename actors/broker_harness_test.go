@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -36,18 +37,18 @@ type testBroker struct {
 var lastIncarnation wire.Incarnation = 1
 
 // start starts a broker that runs alone. The paths are its log directories, by default /data.
-func start(t *testing.T, disk storage.FS, paths ...string) *testBroker {
+func start(t *testing.T, fsys disk.FS, paths ...string) *testBroker {
 	t.Helper()
-	return startWith(t, disk, Dependencies{Logger: slog.New(slog.DiscardHandler)}, paths...)
+	return startWith(t, fsys, Dependencies{Logger: slog.New(slog.DiscardHandler)}, paths...)
 }
 
 // startWith is like start, but the test chooses the dependencies, such as the logger or the metrics.
-func startWith(t *testing.T, disk storage.FS, deps Dependencies, paths ...string) *testBroker {
+func startWith(t *testing.T, fsys disk.FS, deps Dependencies, paths ...string) *testBroker {
 	t.Helper()
 	if len(paths) == 0 {
 		paths = []string{"/data"}
 	}
-	c := &testBroker{t: t, disk: faultfs.New(disk)}
+	c := &testBroker{t: t, disk: faultfs.New(fsys)}
 	lastIncarnation++
 	cfg := DefaultConfig()
 	cfg.ID, cfg.Incarnation, cfg.ClusterID = 1, lastIncarnation, "cluster"
@@ -69,11 +70,11 @@ func startWith(t *testing.T, disk storage.FS, deps Dependencies, paths ...string
 }
 
 // openDir opens a log directory.
-func openDir(t *testing.T, disk storage.FS, path string) *storage.Dir {
+func openDir(t *testing.T, fsys disk.FS, path string) *storage.Dir {
 	t.Helper()
 	cfg := storage.DefaultDirConfig()
 	cfg.Now, cfg.BootID, cfg.ReserveBytes = time.Now, "boot", 0
-	dir, err := storage.OpenDir(disk, path, cfg, slog.New(slog.DiscardHandler))
+	dir, err := storage.OpenDir(fsys, path, cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

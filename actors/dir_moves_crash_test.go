@@ -21,6 +21,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -34,9 +35,9 @@ const recordsBeforeMove = 8
 // fileTree is the content of a disk, by path. A directory has the content nil.
 type fileTree map[string][]byte
 
-func readTree(t *testing.T, disk storage.FS, dir string) fileTree {
+func readTree(t *testing.T, fsys disk.FS, dir string) fileTree {
 	t.Helper()
-	entries, err := disk.ReadDir(dir)
+	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,10 +45,10 @@ func readTree(t *testing.T, disk storage.FS, dir string) fileTree {
 	for _, entry := range entries {
 		name := path.Join(dir, entry.Name())
 		if entry.IsDir() {
-			maps.Copy(tree, readTree(t, disk, name))
+			maps.Copy(tree, readTree(t, fsys, name))
 			continue
 		}
-		f, err := disk.OpenFile(name, os.O_RDONLY, 0)
+		f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,8 +79,8 @@ func (tree fileTree) disk(t *testing.T) *crashfs.FS {
 	return disk
 }
 
-func writeSynced(disk storage.FS, name string, content []byte) error {
-	f, err := disk.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+func writeSynced(fsys disk.FS, name string, content []byte) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -133,9 +134,9 @@ func (tree fileTree) phase() string {
 }
 
 // startOn starts a broker with the first directory /data. Like a real broker, it lists its starts in each directory.
-func startOn(t *testing.T, disk storage.FS, incarnation wire.Incarnation, paths ...string) *testBroker {
+func startOn(t *testing.T, fsys disk.FS, incarnation wire.Incarnation, paths ...string) *testBroker {
 	t.Helper()
-	c := &testBroker{t: t, disk: faultfs.New(disk)}
+	c := &testBroker{t: t, disk: faultfs.New(fsys)}
 	cfg := DefaultConfig()
 	cfg.ID, cfg.Incarnation, cfg.ClusterID = 1, incarnation, "cluster"
 	cfg.Registration = metadata.RegisterBroker{ID: 1, Incarnation: incarnation, Host: "localhost", Port: 9092, MetadataVersion: metadata.LatestMetadataVersion}
@@ -144,12 +145,12 @@ func startOn(t *testing.T, disk storage.FS, incarnation wire.Incarnation, paths 
 		dc := storage.DefaultDirConfig()
 		dc.Now, dc.BootID, dc.ReserveBytes = time.Now, fmt.Sprint("boot-", incarnation), 0
 		dir, err := storage.OpenDir(c.disk, path, dc, logger)
-		if err = errors.Join(err, writeSynced(disk, fmt.Sprint(path, "/start-", incarnation), nil), disk.SyncDir(path)); err != nil {
+		if err = errors.Join(err, writeSynced(fsys, fmt.Sprint(path, "/start-", incarnation), nil), fsys.SyncDir(path)); err != nil {
 			t.Fatal(err)
 		}
 		starts := metadata.DirectoryStarts{Directory: metadata.DirectoryID(dir.Identity().DirectoryID)}
 		for earlier := range incarnation + 1 {
-			if _, err := disk.Stat(fmt.Sprint(path, "/start-", earlier)); err == nil {
+			if _, err := fsys.Stat(fmt.Sprint(path, "/start-", earlier)); err == nil {
 				starts.Incarnations = append(starts.Incarnations, earlier)
 			}
 		}
@@ -262,9 +263,9 @@ type recovery struct {
 }
 
 // recoverOn starts a broker, appends four records if possible, and stops the broker.
-func recoverOn(t *testing.T, disk storage.FS, incarnation wire.Incarnation, paths ...string) recovery {
+func recoverOn(t *testing.T, fsys disk.FS, incarnation wire.Incarnation, paths ...string) recovery {
 	t.Helper()
-	c := startOn(t, disk, incarnation, paths...)
+	c := startOn(t, fsys, incarnation, paths...)
 	defer c.end()
 	letRun()
 	r := recovery{records: -1, warned: c.lossWarning.Load() != nil}
@@ -273,7 +274,7 @@ func recoverOn(t *testing.T, disk storage.FS, incarnation wire.Incarnation, path
 		id, _ := c.sys.Image.Load().Directory(c.orders().Topic, 0, 1)
 		r.records, r.agrees = base-log.StartOffset(), string(id) == log.Dir().Identity().DirectoryID
 	}
-	r.logs = readTree(t, disk, "/").logs()
+	r.logs = readTree(t, fsys, "/").logs()
 	return r
 }
 
@@ -287,20 +288,20 @@ func (r recovery) whole(records wire.Offset) error {
 
 // recoverWithout starts a broker with only one of the two directories, and then with both. Meanwhile the partition must have all
 // records, or must wait.
-func recoverWithout(t *testing.T, disk storage.FS, present string) error {
+func recoverWithout(t *testing.T, fsys disk.FS, present string) error {
 	t.Helper()
 	records := wire.Offset(recordsBeforeMove)
-	switch first := recoverOn(t, disk, 3, present); {
+	switch first := recoverOn(t, fsys, 3, present); {
 	case first.records == records && !first.warned && first.agrees:
 		records += 4
 	case first.records != -1:
 		return fmt.Errorf("recovery with only %s = %+v, want all records or none", present, first)
 	}
-	return recoverOn(t, disk, 4, "/a", "/b").whole(records)
+	return recoverOn(t, fsys, 4, "/a", "/b").whole(records)
 }
 
 // withoutMoved hides the old log of a decided move. So the broker behaves as if it did not know such logs.
-type withoutMoved struct{ storage.FS }
+type withoutMoved struct{ disk.FS }
 
 func (w withoutMoved) ReadDir(name string) ([]fs.DirEntry, error) {
 	entries, err := w.FS.ReadDir(name)

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/recording"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // failures writes a file for each actor that panics. "troupe chaos replay" turns the file into a Go test.
 type failures struct {
-	fsys    storage.FS
+	fsys    disk.FS
 	dir     string
 	version string // of Troupe
 	logger  *slog.Logger

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -24,7 +25,7 @@ func startOnDisk(b *testing.B, path string) (broker *Broker, stop func()) {
 	dc := storage.DefaultDirConfig()
 	dc.Now, dc.BootID, dc.ReserveBytes = time.Now, "boot", 0
 	logger := slog.New(slog.DiscardHandler)
-	dir, err := storage.OpenDir(storage.OSFS{}, path, dc, logger)
+	dir, err := storage.OpenDir(disk.OSFS{}, path, dc, logger)
 	if err != nil {
 		b.Fatal(err)
 	}

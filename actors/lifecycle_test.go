@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/system"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -118,11 +118,11 @@ func TestTopicIsDeletedWhileItsReplicaWaitsToRestart(t *testing.T) {
 // unreadable is a disk on which the files with the name partition.metadata cannot be read. Each log has such a
 // file, with its topic id.
 type unreadable struct {
-	storage.FS
+	disk.FS
 	on bool // reads of these files fail
 }
 
-func (u *unreadable) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+func (u *unreadable) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if u.on && strings.HasSuffix(name, "partition.metadata") && flag == 0 {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errors.New("input/output error")}
 	}

@@ -14,14 +14,15 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // expectLogDirs checks which directories of the topic "orders" a log directory has. "stray" stands for one that was set aside.
-func expectLogDirs(t *testing.T, disk storage.FS, dir string, want ...string) {
+func expectLogDirs(t *testing.T, fsys disk.FS, dir string, want ...string) {
 	t.Helper()
 	time.Sleep(3 * time.Second) // virtual time, in which the files of deleted logs are removed
-	entries, err := disk.ReadDir(dir)
+	entries, err := fsys.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,15 +40,15 @@ func expectLogDirs(t *testing.T, disk storage.FS, dir string, want ...string) {
 }
 
 // copyLogDir copies the directory of a partition.
-func copyLogDir(t *testing.T, disk storage.FS, from, to string) {
+func copyLogDir(t *testing.T, fsys disk.FS, from, to string) {
 	t.Helper()
-	entries, err := disk.ReadDir(from)
-	if err = errors.Join(err, disk.MkdirAll(to, 0o755)); err != nil {
+	entries, err := fsys.ReadDir(from)
+	if err = errors.Join(err, fsys.MkdirAll(to, 0o755)); err != nil {
 		t.Fatal(err)
 	}
 	for _, entry := range entries {
-		source, err1 := disk.OpenFile(path.Join(from, entry.Name()), os.O_RDONLY, 0)
-		target, err2 := disk.OpenFile(path.Join(to, entry.Name()), os.O_RDWR|os.O_CREATE, 0o644)
+		source, err1 := fsys.OpenFile(path.Join(from, entry.Name()), os.O_RDONLY, 0)
+		target, err2 := fsys.OpenFile(path.Join(to, entry.Name()), os.O_RDWR|os.O_CREATE, 0o644)
 		if err := errors.Join(err1, err2); err != nil {
 			t.Fatal(err)
 		}
@@ -129,10 +130,10 @@ func TestMovedLogIsUsedAgainIfItsPartitionReturns(t *testing.T) {
 
 // twoVersions writes 2 and then 3 records on a broker with two log directories, and stops it. /older has the partition as it
 // was after 2 records. The results are the directory of the log, and the other one.
-func twoVersions(t *testing.T, disk storage.FS) (topic wire.TopicID, home, other string) {
+func twoVersions(t *testing.T, fsys disk.FS) (topic wire.TopicID, home, other string) {
 	home, other = "/data", "/more"
 	for round, records := range []int{2, 3} {
-		c := start(t, disk, "/data", "/more")
+		c := start(t, fsys, "/data", "/more")
 		if round == 0 {
 			topic = c.topic("orders", 1)
 		}
@@ -145,7 +146,7 @@ func twoVersions(t *testing.T, disk storage.FS) (topic wire.TopicID, home, other
 			home, other = other, home
 		}
 		if c.end(); round == 0 {
-			copyLogDir(t, disk, home+"/orders-0", "/older")
+			copyLogDir(t, fsys, home+"/orders-0", "/older")
 		}
 	}
 	return topic, home, other

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -151,7 +152,7 @@ func (l *Log) endOf(s *segment) wire.Offset {
 // compares the last counted entry with the marker in the log.
 func (l *Log) checkAborted(s *segment, below wire.Offset) (file abortedIndex, err error) {
 	var last AbortedTransaction
-	err = l.checkFile(l.file(s.base, abortedSuffix), func(f File, size int64) (ok bool, err error) {
+	err = l.checkFile(l.file(s.base, abortedSuffix), func(f disk.File, size int64) (ok bool, err error) {
 		if ok = size%abortedEntryBytes == 0; !ok {
 			return false, nil
 		}
@@ -296,7 +297,7 @@ func (l *Log) saveAborted(s *segment) error {
 	switch {
 	case !stale && len(tail) == 0: // the segment has grown without an abort, so only the checksum file changes
 	case saved == 0:
-		err = writeFileAtomically(l.dir.fsys, name, entries, durably)
+		err = writeFileAtomically(l.dir.fsys, name, entries, disk.Durably)
 		l.dir.files.evict(&s.txnindex) // the cache may have the old file
 	default:
 		err = l.writeEntries(name, int64(saved)*abortedEntryBytes, entries)

@@ -3,6 +3,7 @@ package storage
 import (
 	"math"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -102,7 +103,7 @@ func (l *Log) write(cfg *LogConfig, batches []byte, next wire.Offset) error {
 	if n, err := f.WriteAt(batches, s.size); err != nil || n < len(batches) {
 		l.failedWrite.Store(true) // some of the bytes may be in the file
 		f.Release()
-		if IsFull(err) {
+		if disk.IsFull(err) {
 			l.dir.syncer.request(l)
 		}
 		return err
@@ -177,11 +178,11 @@ func (l *Log) snapshotProducers(base wire.Offset) {
 // temporary; any other error of the disk takes the directory offline.
 func (l *Log) writeError(operation string, at wire.Offset, err error) error {
 	switch {
-	case IsFull(err):
+	case disk.IsFull(err):
 		l.dir.becomeFull()
 		l.dir.metrics.ReserveRefusals.Inc()
 		return errDiskFull
-	case IsOutOfDescriptors(err):
+	case disk.IsOutOfDescriptors(err):
 		return wire.Errorf(wire.KafkaStorageError, "%s %s at %d: %v", operation, l.ref, at, err)
 	}
 	if wire.Code(err) != wire.UnknownServerError {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -318,7 +319,7 @@ func TestOpenFilesStayWithinLimitDuringAppendsToManyLogs(t *testing.T) {
 	cfg := testDirConfig()
 	cfg.MaxOpenFiles = 5
 	volume := &countingVolume{}
-	d, err := OpenDir(volumeOnly{OSFS{}, volume}, t.TempDir(), cfg, slog.New(slog.DiscardHandler))
+	d, err := OpenDir(volumeOnly{disk.OSFS{}, volume}, t.TempDir(), cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,7 +355,7 @@ func TestOpenFilesStayWithinLimitDuringAppendsToManyLogs(t *testing.T) {
 func TestUnsyncedFilesAreSyncedImmediatelyIfTooManyAreOpen(t *testing.T) {
 	cfg := testDirConfig()
 	cfg.MaxOpenFiles, cfg.CheckpointInterval = 5, time.Hour
-	d, err := OpenDir(struct{ FS }{OSFS{}}, t.TempDir(), cfg, slog.New(slog.DiscardHandler))
+	d, err := OpenDir(struct{ disk.FS }{disk.OSFS{}}, t.TempDir(), cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -379,11 +380,11 @@ func TestUnsyncedFilesAreSyncedImmediatelyIfTooManyAreOpen(t *testing.T) {
 
 // volumeOnly is a disk that counts the syncs of its volume.
 type volumeOnly struct {
-	OSFS
+	disk.OSFS
 	volume *countingVolume
 }
 
-func (v volumeOnly) OpenVolume(string) (Volume, error) { return v.volume, nil }
+func (v volumeOnly) OpenVolume(string) (disk.Volume, error) { return v.volume, nil }
 
 type countingVolume struct{ syncs atomic.Int64 }
 
@@ -407,11 +408,11 @@ func TestAppendWithoutFreeDescriptorsFailsTemporarily(t *testing.T) {
 }
 
 type noDescriptorsFS struct {
-	OSFS
+	disk.OSFS
 	exhausted atomic.Bool
 }
 
-func (c *noDescriptorsFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
+func (c *noDescriptorsFS) OpenFile(name string, flag int, perm os.FileMode) (disk.File, error) {
 	if c.exhausted.Load() {
 		return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -132,7 +133,7 @@ func (l *Log) loadStamps(s *segment, below wire.Offset) {
 
 // readStamps returns the entries of a segment's file, up to the first one that is invalid or not below an offset.
 func (l *Log) readStamps(base, below wire.Offset) (list []stamp) {
-	content, err := readFile(l.dir.fsys, l.file(base, appendedSuffix), maxStampsBytes)
+	content, err := disk.ReadFile(l.dir.fsys, l.file(base, appendedSuffix), maxStampsBytes)
 	if err != nil {
 		return nil
 	}
@@ -178,9 +179,9 @@ func (l *Log) writeStamp(s *segment, e stamp) error {
 	}
 	l.loadStamps(s, e.offset)
 	f, err := l.open(s, &s.stamps.file, appendedSuffix)
-	if isMissing(err) {
-		var made File
-		if made, err = l.dir.fsys.OpenFile(l.file(s.base, appendedSuffix), os.O_RDWR|os.O_CREATE, filePerm); err == nil {
+	if disk.IsMissing(err) {
+		var made disk.File
+		if made, err = l.dir.fsys.OpenFile(l.file(s.base, appendedSuffix), os.O_RDWR|os.O_CREATE, disk.FilePerm); err == nil {
 			err = made.Close()
 		}
 		if err == nil {
@@ -235,7 +236,7 @@ func (l *Log) saveStamps(s *segment) {
 	if len(s.stamps.unsaved) == 0 {
 		return
 	}
-	if writeFileAtomically(l.dir.fsys, l.file(s.base, appendedSuffix), s.stamps.unsaved, notDurably) == nil {
+	if writeFileAtomically(l.dir.fsys, l.file(s.base, appendedSuffix), s.stamps.unsaved, disk.NotDurably) == nil {
 		s.stamps.unsaved = nil
 	}
 }

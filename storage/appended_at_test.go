@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -213,7 +214,7 @@ func TestAppendTimesOfRemovedBatchesDoNotReturn(t *testing.T) {
 }
 
 func TestCompactionKeepsAppendTimes(t *testing.T) {
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, compactedConfig())
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, compactedConfig())
 	at := map[wire.Offset]time.Time{}
 	for i := range 100 {
 		k.now = k.now.Add(time.Second)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -91,14 +92,14 @@ func (c offsetCheckpoint) encode() []byte {
 // loadOffsetCheckpoint reads a checkpoint file. A missing or malformed file counts as empty: recovery then takes
 // longer, but no data is lost.
 func (d *Dir) loadOffsetCheckpoint(name string) offsetCheckpoint {
-	content, err := readFile(d.fsys, filepath.Join(d.path, name), maxCheckpointBytes)
+	content, err := disk.ReadFile(d.fsys, filepath.Join(d.path, name), maxCheckpointBytes)
 	if err == nil {
 		var c offsetCheckpoint
 		if c, err = parseOffsetCheckpoint(content); err == nil {
 			return c
 		}
 	}
-	if !isMissing(err) {
+	if !disk.IsMissing(err) {
 		d.log.Warn("checkpoint is unreadable and will be rebuilt", "file", name, "err", err)
 	}
 	return offsetCheckpoint{}
@@ -150,8 +151,8 @@ func (c bootCheckpoint) encode() []byte {
 // kernel may have dropped unsynced pages.
 func (d *Dir) loadBootCheckpoint() (known bootCheckpoint, missing bool) {
 	blank := bootCheckpoint{bootID: d.boot, logs: map[partitionName]bool{}}
-	content, err := readFile(d.fsys, filepath.Join(d.path, bootFile), maxCheckpointBytes)
-	if isMissing(err) {
+	content, err := disk.ReadFile(d.fsys, filepath.Join(d.path, bootFile), maxCheckpointBytes)
+	if disk.IsMissing(err) {
 		return blank, true
 	}
 	if err == nil {

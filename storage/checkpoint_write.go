@@ -3,6 +3,7 @@ package storage
 import (
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -68,7 +69,7 @@ func (d *Dir) saveLowering(number uint64) error {
 		return nil // another goroutine has written the files meanwhile
 	}
 	err := d.writeCheckpoints()
-	if IsFull(err) {
+	if disk.IsFull(err) {
 		d.becomeFull()
 	}
 	return err
@@ -118,7 +119,7 @@ func (d *Dir) writeCheckpoints() error {
 		} else {
 			content = d.offsetsContent(f.offset, f.withZeros)
 		}
-		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, f.name), content, durably); err != nil {
+		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, f.name), content, disk.Durably); err != nil {
 			d.due.Or(due)
 			return err
 		}
@@ -131,7 +132,7 @@ func (d *Dir) writeCheckpoints() error {
 // file that no unsynced pages were lost, but the kernel may have dropped some after a failed write. The removal need not
 // be durable: only a process in the same boot of the machine trusts the file, and that process sees the removal.
 func (d *Dir) removeBootCheckpoint() {
-	if err := d.fsys.Remove(filepath.Join(d.path, bootFile)); err != nil && !isMissing(err) {
+	if err := d.fsys.Remove(filepath.Join(d.path, bootFile)); err != nil && !disk.IsMissing(err) {
 		d.log.Warn("file cannot be removed", "file", bootFile, "err", err)
 	}
 }

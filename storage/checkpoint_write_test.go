@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -55,10 +56,10 @@ func TestNewLogWaitsUntilCheckpointOfDeletedLogIsRemoved(t *testing.T) {
 // shortenedLog returns a disk with a closed log that has lost all its batches except the first one.
 func shortenedLog(t *testing.T) *crashfs.FS {
 	t.Helper()
-	disk, h := crashfs.New(), &history{}
-	must(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
-	edit(t, disk, "data/orders-0/00000000000000000000.log", func(f storage.File) error { return f.Truncate(int64(len(h.batches[0].bytes))) })
-	return disk
+	fsys, h := crashfs.New(), &history{}
+	must(t, withSession(fsys, h, func(s *session) error { return s.appendMany(6, 1) }))
+	edit(t, fsys, "data/orders-0/00000000000000000000.log", func(f disk.File) error { return f.Truncate(int64(len(h.batches[0].bytes))) })
+	return fsys
 }
 
 func TestAppendsResumeOnlyAfterCheckpointIsLowered(t *testing.T) {
@@ -148,18 +149,18 @@ func TestDirectoryThatGoesOfflineDuringTickKeepsNoBootCheckpoint(t *testing.T) {
 // Recovery changes the indexes of a log without a lock, so the keeper must not read them meanwhile.
 func TestKeeperWritesNoIndexDuringRecovery(t *testing.T) {
 	const index = "data/orders-0/00000000000000000000.index"
-	disk, h := crashfs.New(), &history{}
-	must(t, withSession(disk, h, func(s *session) error { return s.appendMany(6, 1) }))
-	edit(t, disk, index, func(f storage.File) error {
+	below, h := crashfs.New(), &history{}
+	must(t, withSession(below, h, func(s *session) error { return s.appendMany(6, 1) }))
+	edit(t, below, index, func(f disk.File) error {
 		size, err := f.Size()
 		if err == nil {
 			_, err = f.WriteAt([]byte{1}, size-1) // the last entry no longer has the position of a batch
 		}
 		return err
 	})
-	must(t, disk.Remove("data/orders-0/leader-epoch-checksum")) // recovery writes this file at its end
+	must(t, below.Remove("data/orders-0/leader-epoch-checksum")) // recovery writes this file at its end
 
-	counted := faultfs.New(disk)
+	counted := faultfs.New(below)
 	fsys := &openHook{FS: counted}
 	dir, err := storage.OpenDir(fsys, "data", dirConfig("boot-1"), nopLogger())
 	must(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -174,7 +175,7 @@ func TestKeeperAndCloseDoNotWriteOneSnapshotAtOnce(t *testing.T) {
 
 // openHook is a file system that calls a function before it opens certain files.
 type openHook struct {
-	storage.FS
+	disk.FS
 	hook atomic.Pointer[func(name string)]
 }
 
@@ -188,8 +189,8 @@ func (h *openHook) set(suffix string, f func()) {
 	h.hook.Store(&hook)
 }
 
-// OpenFile implements storage.FS.
-func (h *openHook) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+// OpenFile implements disk.FS.
+func (h *openHook) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if hook := h.hook.Load(); hook != nil {
 		(*hook)(name)
 	}

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
 func TestEpochsAreRebuiltFromCompactedLog(t *testing.T) {
 	path := t.TempDir()
-	k := openKeyedLog(t, path, OSFS{}, compactedConfig())
+	k := openKeyedLog(t, path, disk.OSFS{}, compactedConfig())
 	for i := range 50 {
 		k.epoch = wire.LeaderEpoch(1 + i/5)
 		k.put(fmt.Sprintf("a=%d", i))
@@ -27,10 +28,10 @@ func TestEpochsAreRebuiltFromCompactedLog(t *testing.T) {
 	if err := k.dir.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := (OSFS{}).Remove(k.path + "/" + epochFile); err != nil {
+	if err := (disk.OSFS{}).Remove(k.path + "/" + epochFile); err != nil {
 		t.Fatal(err)
 	}
-	again := openKeyedLog(t, path, OSFS{}, compactedConfig())
+	again := openKeyedLog(t, path, disk.OSFS{}, compactedConfig())
 	if got := again.Epochs(); !slices.Equal(got, want) {
 		t.Errorf("epochs after their checkpoint file was removed = %v, want %v", got, want)
 	}
@@ -52,7 +53,7 @@ func TestProducersAreRebuiltFromCompactedLog(t *testing.T) {
 					return list
 				}
 			}
-			k = openKeyedLog(t, fmt.Sprintf("%s/%t", path, snapshots), OSFS{}, cfg)
+			k = openKeyedLog(t, fmt.Sprintf("%s/%t", path, snapshots), disk.OSFS{}, cfg)
 			for i := range 60 {
 				var b record.Builder
 				b.Reset(record.None, 0, false)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -20,7 +21,7 @@ func benchKeyedLog(b *testing.B, records, keys, valueBytes int, codec record.Cod
 	cfg := DefaultDirConfig()
 	cfg.Now, cfg.ReserveBytes, cfg.ScrubBytesPerSecond, cfg.Cleaning.Interval = time.Now, 0, 0, 0
 	cfg.CheckpointInterval = time.Hour
-	d, err := OpenDir(OSFS{}, b.TempDir(), cfg, slog.New(slog.DiscardHandler))
+	d, err := OpenDir(disk.OSFS{}, b.TempDir(), cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		b.Fatal(err)
 	}

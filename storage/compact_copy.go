@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -15,7 +16,7 @@ import (
 type output struct {
 	log     *Log
 	name    string
-	file    File
+	file    disk.File
 	segment *segment
 	next    wire.Offset // end of its offsets, exclusive
 }
@@ -31,7 +32,7 @@ func (c *compaction) copy(group []source, marked []marks, top, keyedFrom wire.Of
 		return nil, false, err
 	}
 	o = &output{log: c.log, name: c.log.file(first.base, logSuffix) + cleanedSuffix, segment: newSegment(first.base), next: last.next}
-	if o.file, err = c.log.dir.fsys.OpenFile(o.name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm); err != nil {
+	if o.file, err = c.log.dir.fsys.OpenFile(o.name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm); err != nil {
 		return nil, false, err
 	}
 	changed, c.buffer = len(group) > 1, c.buffer[:0]
@@ -252,7 +253,7 @@ func (o *output) discard() {
 		return
 	}
 	_ = o.file.Close()
-	if err := o.log.dir.fsys.Remove(o.name); err != nil && !isMissing(err) && o.log.dir.Err() == nil {
+	if err := o.log.dir.fsys.Remove(o.name); err != nil && !disk.IsMissing(err) && o.log.dir.Err() == nil {
 		o.log.dir.log.Warn("file cannot be removed", "file", o.name, "err", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -38,7 +39,7 @@ type keyedSession struct {
 	truncated chan storage.Truncated
 }
 
-func openKeyed(fsys storage.FS, boot string, k *keyed) (*keyedSession, error) {
+func openKeyed(fsys disk.FS, boot string, k *keyed) (*keyedSession, error) {
 	s := &keyedSession{k: k, synced: make(chan storage.Synced, 1000), truncated: make(chan storage.Truncated, 1)}
 	cfg := dirConfig(boot)
 	cfg.Cleaning.Interval = 0 // the tests start each compaction themselves
@@ -59,7 +60,7 @@ func openKeyed(fsys storage.FS, boot string, k *keyed) (*keyedSession, error) {
 }
 
 // openWithEightyRecords opens a log that is not compacted yet. The log has eighty committed records.
-func openWithEightyRecords(t *testing.T, fsys storage.FS, k *keyed) *keyedSession {
+func openWithEightyRecords(t *testing.T, fsys disk.FS, k *keyed) *keyedSession {
 	t.Helper()
 	s, err := openKeyed(fsys, "boot-1", k)
 	if err == nil {
@@ -110,7 +111,7 @@ func (s *keyedSession) clean() error {
 	return s.dir.Err()
 }
 
-func compactionScript(fsys storage.FS, k *keyed) error {
+func compactionScript(fsys disk.FS, k *keyed) error {
 	s, err := openKeyed(fsys, "boot-1", k)
 	if err != nil {
 		return err
@@ -155,14 +156,14 @@ func (s *keyedSession) read(t *testing.T) (list []foundBatch, records []keyedRec
 	return list, records
 }
 
-func (k *keyed) check(t *testing.T, fsys storage.FS, boot string) {
+func (k *keyed) check(t *testing.T, fsys disk.FS, boot string) {
 	t.Helper()
 	k.find(t, fsys, boot)
 }
 
 // find opens the log after a crash, and returns its batches. It expects that the log still has the last record of each
 // key, and that new records can be appended and compacted.
-func (k *keyed) find(t *testing.T, fsys storage.FS, boot string) []foundBatch {
+func (k *keyed) find(t *testing.T, fsys disk.FS, boot string) []foundBatch {
 	t.Helper()
 	if damage, err := storage.Verify(fsys, "data"); err == nil {
 		for _, d := range damage {
@@ -288,7 +289,7 @@ func TestCrashDuringRecoveryOfSwapLosesNoKey(t *testing.T) {
 	t.Parallel()
 	for left := range stoppedAtEach(t, compactionScript, 2) {
 		for seed := range uint64(3) {
-			left.powerCutTwice(t, seed, 12, func(fsys storage.FS, k *keyed) {
+			left.powerCutTwice(t, seed, 12, func(fsys disk.FS, k *keyed) {
 				if s, err := openKeyed(fsys, "boot-2", k); err == nil {
 					_ = steps(func() error { return s.put(3, 8) }, s.commit, s.clean)
 					_ = s.dir.Close()

@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -38,7 +39,7 @@ func (c compactionState) encode() []byte {
 
 // readCompaction returns the content of compactionFile, or zeros if the file is missing or damaged.
 func (l *Log) readCompaction() (c compactionState) {
-	content, err := readFile(l.dir.fsys, filepath.Join(l.path, compactionFile), 4096)
+	content, err := disk.ReadFile(l.dir.fsys, filepath.Join(l.path, compactionFile), 4096)
 	if err == nil {
 		_, err = fmt.Fscanf(bytes.NewReader(content), compactionFormat, &c.cleaned, &c.purged)
 	}
@@ -76,7 +77,7 @@ func (l *Log) saveCompaction() error {
 	if state == l.savedCompaction {
 		return nil
 	}
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, compactionFile), state.encode(), durably)
+	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, compactionFile), state.encode(), disk.Durably)
 	if err == nil {
 		l.savedCompaction = state
 	}

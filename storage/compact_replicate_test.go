@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -72,7 +73,7 @@ func TestFollowerCopiesGapsAndEpochsOfCompactedLog(t *testing.T) {
 		if got := readAll(t, follower, 1<<20); !bytes.Equal(got, want) {
 			t.Fatalf("follower's log after it was opened again = %d bytes that differ from the leader's %d, want equal logs", len(got), len(want))
 		}
-		if damage, err := Verify(OSFS{}, path); err != nil || len(damage) > 0 {
+		if damage, err := Verify(disk.OSFS{}, path); err != nil || len(damage) > 0 {
 			t.Fatalf("Verify found %v, %v; want no damage", damage, err)
 		}
 	}

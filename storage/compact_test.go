@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -40,7 +41,7 @@ func compactedConfig() LogConfig {
 	return cfg
 }
 
-func openKeyedLog(t testing.TB, path string, fsys FS, cfg LogConfig) *keyedLog {
+func openKeyedLog(t testing.TB, path string, fsys disk.FS, cfg LogConfig) *keyedLog {
 	t.Helper()
 	k := &keyedLog{t: t, now: testNow, epoch: 1}
 	dirCfg := testDirConfig()
@@ -190,7 +191,7 @@ func TestCompactionKeepsLastRecordOfEachKey(t *testing.T) {
 	slow.Test(t)
 	for codec := record.None; codec <= record.Zstd; codec++ {
 		t.Run(codec.String(), func(t *testing.T) {
-			k := openKeyedLog(t, t.TempDir(), OSFS{}, compactedConfig())
+			k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, compactedConfig())
 			k.codec = codec
 			for i := range 60 {
 				k.put(fmt.Sprintf("a=%d", i), fmt.Sprintf("b=%d", i), fmt.Sprintf("only-%d=x", i))
@@ -216,7 +217,7 @@ func TestCompactionKeepsLastRecordOfEachKey(t *testing.T) {
 func TestCompactionKeepsTombstonesForDeleteRetention(t *testing.T) {
 	cfg := compactedConfig()
 	cfg.DeleteRetention = time.Hour
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, cfg)
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, cfg)
 	k.put("a=1", "b=1")
 	k.put("a=2", "b")
 	k.put("c=1", "a=3")

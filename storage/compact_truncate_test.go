@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -70,7 +71,7 @@ func TestRecordsTruncatedDuringCompactionStayRemoved(t *testing.T) {
 }
 
 // unfinishedFiles returns the files that an unfinished compaction left.
-func unfinishedFiles(t *testing.T, fsys storage.FS) (names []string) {
+func unfinishedFiles(t *testing.T, fsys disk.FS) (names []string) {
 	t.Helper()
 	entries, err := fsys.ReadDir("data/orders-0")
 	if err != nil {

@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 func TestCompactionSkipsRecordsYoungerThanMinLag(t *testing.T) {
 	cfg := compactedConfig()
 	cfg.MinCompactionLag = time.Hour
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, cfg)
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, cfg)
 	k.put("a=1", "a=2")
 	k.settleAll()
 	boundary := k.EndOffset()
@@ -35,7 +36,7 @@ func TestCompactionSkipsRecordsYoungerThanMinLag(t *testing.T) {
 func TestCompactionStartsAtDirtyRatioOrMaxLag(t *testing.T) {
 	cfg := compactedConfig()
 	cfg.MinDirtyRatio, cfg.MaxCompactionLag = 0.5, time.Hour
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, cfg)
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, cfg)
 	for i := range 30 {
 		k.put(fmt.Sprintf("key-%d=%d", i, i))
 	}
@@ -59,7 +60,7 @@ func TestCompactionStartsAtDirtyRatioOrMaxLag(t *testing.T) {
 }
 
 func TestCompactionSkipsUncommittedAndUnsyncedRecordsAndActiveSegment(t *testing.T) {
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, compactedConfig())
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, compactedConfig())
 	for i := range 40 {
 		k.put(fmt.Sprintf("a=%d", i))
 	}
@@ -91,7 +92,7 @@ func TestCompactionSkipsUncommittedAndUnsyncedRecordsAndActiveSegment(t *testing
 }
 
 func TestCompactionStopsAtDamage(t *testing.T) {
-	k := openKeyedLog(t, t.TempDir(), OSFS{}, compactedConfig())
+	k := openKeyedLog(t, t.TempDir(), disk.OSFS{}, compactedConfig())
 	for i := range 60 {
 		k.put(fmt.Sprintf("a=%d", i))
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -140,11 +141,11 @@ func DefaultDirConfig() DirConfig {
 	return DirConfig{
 		ReserveBytes:        256 << 20,
 		CheckpointInterval:  time.Second,
-		MaxOpenFiles:        max(64, OpenFileLimit()/4),
+		MaxOpenFiles:        max(64, disk.OpenFileLimit()/4),
 		OpenConcurrency:     4,
 		ScrubBytesPerSecond: 20 << 20,
 		Cleaning:            Cleaning{Interval: 15 * time.Second, BytesPerSecond: 64 << 20, Memory: 128 << 20},
-		BootID:              BootID(),
+		BootID:              disk.BootID(),
 	}
 }
 

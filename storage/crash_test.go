@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -81,7 +82,7 @@ type session struct {
 	truncated chan storage.Truncated
 }
 
-func openSession(fsys storage.FS, boot string, h *history) (*session, error) {
+func openSession(fsys disk.FS, boot string, h *history) (*session, error) {
 	s := &session{h: h, synced: make(chan storage.Synced, 1000), truncated: make(chan storage.Truncated, 2)}
 	var err error
 	if s.dir, err = storage.OpenDir(fsys, "data", dirConfig(boot), nopLogger()); err != nil {
@@ -183,7 +184,7 @@ func (s *session) advance(to wire.Offset) error {
 }
 
 // withSession opens the log, calls use, and closes the log.
-func withSession(fsys storage.FS, h *history, use func(*session) error) error {
+func withSession(fsys disk.FS, h *history, use func(*session) error) error {
 	s, err := openSession(fsys, "boot-1", h)
 	if err != nil {
 		return err
@@ -207,7 +208,7 @@ func steps(steps ...func() error) error {
 
 // script uses a log in two sessions, with several segments, epochs and checkpoints, a move of the log start, and a
 // clean close.
-func script(fsys storage.FS, h *history) error {
+func script(fsys disk.FS, h *history) error {
 	err := withSession(fsys, h, func(s *session) error {
 		return steps(
 			s.appending(3, 1), s.sync, s.appending(5, 1), s.tick, s.appending(6, 2), s.sync, s.tick,
@@ -224,7 +225,7 @@ func script(fsys storage.FS, h *history) error {
 
 // check opens the log after a crash and compares it with the history. Then it appends a batch, since the log must still
 // be usable.
-func (h *history) check(t *testing.T, fsys storage.FS, boot string) {
+func (h *history) check(t *testing.T, fsys disk.FS, boot string) {
 	t.Helper()
 	flushed := h.flushed
 	s, err := openSession(fsys, boot, h)
@@ -346,7 +347,7 @@ func TestPowerCutDuringRecoveryKeepsFlushedRecords(t *testing.T) {
 	t.Parallel()
 	for left := range stoppedAtEach(t, script, 3) {
 		for seed := range uint64(5) {
-			left.powerCutTwice(t, seed, 20, func(fsys storage.FS, h *history) {
+			left.powerCutTwice(t, seed, 20, func(fsys disk.FS, h *history) {
 				if s, err := openSession(fsys, "boot-2", h); err == nil {
 					// Recovery has truncated the torn tail. The new batches take its place.
 					_ = errors.Join(s.appendMany(3, 8), s.sync(), s.appendMany(3, 8))

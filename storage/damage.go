@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -119,13 +120,13 @@ func (l *Log) writeDamage(positions damageLog) error {
 	for p, offset := range positions {
 		b = fmt.Appendf(b, "%d %d %d\n", p.base, p.position, offset)
 	}
-	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, damageFile), b, durably)
+	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, damageFile), b, disk.Durably)
 }
 
 // loadDamage returns the positions that saveDamage has saved. If the file is unreadable, loadDamage returns no
 // positions, and readers will find the damage again.
 func (l *Log) loadDamage() damageLog {
-	content, err := readFile(l.dir.fsys, filepath.Join(l.path, damageFile), maxCheckpointBytes)
+	content, err := disk.ReadFile(l.dir.fsys, filepath.Join(l.path, damageFile), maxCheckpointBytes)
 	if err != nil {
 		return nil
 	}
@@ -161,7 +162,7 @@ var errMissing = errors.New("the file is missing")
 
 // damageIfMissing reports damage if the file of a segment is missing although the segment still belongs to the log.
 func (l *Log) damageIfMissing(s *segment, err error) error {
-	if isMissing(err) && l.hasSegment(s) && !l.closed.Load() {
+	if disk.IsMissing(err) && l.hasSegment(s) && !l.closed.Load() {
 		return l.corruption(s, 0, s.base, errMissing)
 	}
 	return err

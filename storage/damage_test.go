@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -123,17 +124,17 @@ func TestChangedBytesOfSealedSegmentAreNotServed(t *testing.T) {
 		do   func(w *trustedLog, name string)
 	}{
 		{"a byte is changed", func(w *trustedLog, name string) {
-			edit(w.t, w.disk, name, func(f storage.File) error { _, err := f.WriteAt([]byte{'X'}, 80); return err })
+			edit(w.t, w.disk, name, func(f disk.File) error { _, err := f.WriteAt([]byte{'X'}, 80); return err })
 		}},
 		{"a header is changed", func(w *trustedLog, name string) {
-			edit(w.t, w.disk, name, func(f storage.File) error { _, err := f.WriteAt([]byte{0xff}, 16); return err })
+			edit(w.t, w.disk, name, func(f disk.File) error { _, err := f.WriteAt([]byte{0xff}, 16); return err })
 		}},
 		{"the file is emptied", func(w *trustedLog, name string) {
-			edit(w.t, w.disk, name, func(f storage.File) error { return f.Truncate(0) })
+			edit(w.t, w.disk, name, func(f disk.File) error { return f.Truncate(0) })
 		}},
 		{"a sector cannot be read", func(w *trustedLog, name string) {
 			w.faults.Fail(faultfs.Rule{Kind: faultfs.Read, Match: func(n string) bool { return n == name }, Err: syscall.EIO, Times: -1})
-			edit(w.t, w.disk, name, func(f storage.File) error { _, err := f.WriteAt([]byte{0}, 0); return err })
+			edit(w.t, w.disk, name, func(f disk.File) error { _, err := f.WriteAt([]byte{0}, 0); return err })
 		}},
 	} {
 		t.Run(damage.name, func(t *testing.T) {
@@ -187,7 +188,7 @@ func TestChangedSegmentIsVerifiedWithinAMinute(t *testing.T) {
 						t.Fatal(err)
 					}
 				} else {
-					edit(t, w.disk, w.sealed[2], func(f storage.File) error { _, err := f.WriteAt([]byte{'X'}, 80); return err })
+					edit(t, w.disk, w.sealed[2], func(f disk.File) error { _, err := f.WriteAt([]byte{'X'}, 80); return err })
 				}
 				time.Sleep(time.Minute + time.Second) // virtual time
 				synctest.Wait()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // DeleteLog closes a log and renames its directory, so that a new log can have the old name immediately. A background
@@ -28,7 +30,7 @@ func (d *Dir) RemoveLog(ref LogRef) error {
 	}
 	id, err := loadTopicID(d.fsys, filepath.Join(d.path, ref.name().String()))
 	switch {
-	case isMissing(err) || err == nil && id != ref.ID:
+	case disk.IsMissing(err) || err == nil && id != ref.ID:
 		return nil
 	case err == nil:
 		err = d.closeBefore(ref.name())
@@ -116,7 +118,7 @@ func (d *Dir) leftovers() []string {
 	var names []string
 	for _, entry := range entries {
 		deletedLog := entry.IsDir() && strings.HasSuffix(entry.Name(), deletedDirMark)
-		temporaryFile := !entry.IsDir() && strings.HasSuffix(entry.Name(), tmpSuffix)
+		temporaryFile := !entry.IsDir() && strings.HasSuffix(entry.Name(), disk.TmpSuffix)
 		if deletedLog || temporaryFile {
 			names = append(names, filepath.Join(d.path, entry.Name()))
 		}

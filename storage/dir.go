@@ -12,13 +12,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // Dir is a log directory: the logs of many partitions on one disk. The first failed write or sync takes the directory
 // offline. It stays offline until OpenDir opens it again.
 type Dir struct {
-	fsys    FS // a watchedFS
+	fsys    disk.FS // a watchedFS
 	running *operations
 	path    string
 	cfg     DirConfig
@@ -79,11 +80,11 @@ const (
 )
 
 // OpenDir creates a log directory if there is none, locks it and reads its checkpoints. It opens no logs.
-func OpenDir(fsys FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error) {
+func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if err := fsys.MkdirAll(path, dirPerm); err != nil {
+	if err := fsys.MkdirAll(path, disk.DirPerm); err != nil {
 		return nil, err
 	}
 	lock, err := fsys.Lock(filepath.Join(path, lockFileName))
@@ -104,7 +105,7 @@ func OpenDir(fsys FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error
 	}
 	d.opener.limit, d.progress = cfg.OpenConcurrency, watched.removed
 	if d.boot = cfg.BootID; d.boot != "" {
-		if m, ok := fsys.(mountFS); ok {
+		if m, ok := fsys.(disk.MountFS); ok {
 			d.boot += " " + m.Mount(path)
 		}
 	}
@@ -138,9 +139,9 @@ func (d *Dir) load() error {
 		return err
 	}
 	switch d.identity, err = ReadIdentity(d.fsys, d.path); {
-	case isMissing(err) && len(names) > 0:
+	case disk.IsMissing(err) && len(names) > 0:
 		return fmt.Errorf("%w: there are partitions, such as %s, but no %s", ErrIdentityLost, names[0], metaFile)
-	case isMissing(err):
+	case disk.IsMissing(err):
 		d.identity = newIdentity()
 		if err := saveIdentity(d.fsys, d.path, d.identity); err != nil {
 			return err
@@ -323,7 +324,7 @@ func (d *Dir) Usage() (total, free int64) {
 // Disk identifies the file system of the directory, and returns its size and free space in bytes. Directories on one file system
 // have the same device; 0 means unknown. Unlike in Usage, the size lacks the space that only root may use.
 func (d *Dir) Disk() (device uint64, size, free int64) {
-	if disks, ok := d.fsys.(diskFS); ok && d.Err() == nil {
+	if disks, ok := d.fsys.(disk.DeviceFS); ok && d.Err() == nil {
 		if device, size, free, err := disks.Disk(d.path); err == nil {
 			return device, size, free
 		}
@@ -380,3 +381,6 @@ func (d *Dir) close(closeLog func(*Log) error) error {
 	d.syncer.stop()
 	return errors.Join(d.Err(), errors.Join(errs...), d.lock.Close())
 }
+
+// isTemporary returns whether a failed operation may be retried, because no written data was lost.
+func isTemporary(err error) bool { return disk.IsFull(err) || disk.IsOutOfDescriptors(err) }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -44,7 +45,7 @@ func TestReopenedDirHasSameIdentity(t *testing.T) {
 func TestOpenDirRejectsLockedDirectory(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path)
-	if _, err := OpenDir(OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler)); !errors.Is(err, syscall.EWOULDBLOCK) {
+	if _, err := OpenDir(disk.OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler)); !errors.Is(err, syscall.EWOULDBLOCK) {
 		t.Fatalf("second OpenDir returned %v, want %v", err, syscall.EWOULDBLOCK)
 	}
 	if err := errors.Join(d.Close(), d.Close()); err != nil {
@@ -66,10 +67,10 @@ func TestOpenDirRejectsInvalidDirectory(t *testing.T) {
 		if err := prepare(path); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := OpenDir(OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler)); err == nil {
+		if _, err := OpenDir(disk.OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler)); err == nil {
 			t.Errorf("OpenDir of a directory with %s returned nil, want an error", name)
 		}
-		if f, err := (OSFS{}).Lock(filepath.Join(path, lockFileName)); err != nil {
+		if f, err := (disk.OSFS{}).Lock(filepath.Join(path, lockFileName)); err != nil {
 			t.Errorf("Lock of the directory with %s returned %v, want a free lock after OpenDir failed", name, err)
 		} else {
 			_ = f.Close()
@@ -154,7 +155,7 @@ func TestDeletedLogFreesItsNameAtOnce(t *testing.T) {
 	if left, err := filepath.Glob(filepath.Join(path, "*"+deletedDirMark)); err != nil || len(left) > 0 {
 		t.Errorf("files of the deleted log = %v, %v; want none", left, err)
 	}
-	if found, err := Verify(OSFS{}, path); err != nil || len(found) > 0 {
+	if found, err := Verify(disk.OSFS{}, path); err != nil || len(found) > 0 {
 		t.Errorf("Verify found %v, %v in the log of the same name, want no damage", found, err)
 	}
 }
@@ -333,7 +334,7 @@ func TestAppendsStopIfFreeSpaceIsBelowReserveAndResumeLater(t *testing.T) {
 
 // smallDisk is a disk whose free space the test sets.
 type smallDisk struct {
-	OSFS
+	disk.OSFS
 	free atomic.Int64
 }
 
@@ -397,21 +398,21 @@ func TestIdleLogsUseFewResources(t *testing.T) {
 }
 
 // quickFS skips all syncs, for tests that do not depend on syncs.
-type quickFS struct{ OSFS }
+type quickFS struct{ disk.OSFS }
 
 func (quickFS) SyncDir(string) error { return nil }
 
-func (q quickFS) OpenFile(name string, flag int, perm os.FileMode) (File, error) {
+func (q quickFS) OpenFile(name string, flag int, perm os.FileMode) (disk.File, error) {
 	f, err := q.OSFS.OpenFile(name, flag, perm)
 	return unsyncedFile{f}, err
 }
 
-type unsyncedFile struct{ File }
+type unsyncedFile struct{ disk.File }
 
 func (unsyncedFile) Sync() error { return nil }
 
 // OpenVolume returns a volume on every file system, so that the tests behave in the same way everywhere.
-func (quickFS) OpenVolume(string) (Volume, error) { return unsyncedVolume{}, nil }
+func (quickFS) OpenVolume(string) (disk.Volume, error) { return unsyncedVolume{}, nil }
 
 type unsyncedVolume struct{}
 
@@ -423,7 +424,7 @@ func (unsyncedVolume) Close() error { return nil }
 func memoryDir(t testing.TB) string {
 	t.Helper()
 	const memory, needed = "/dev/shm", 256 << 20
-	if _, free, err := volumeSpace(memory); err != nil || free < needed {
+	if _, free, err := (disk.OSFS{}).Space(memory); err != nil || free < needed {
 		return t.TempDir()
 	}
 	parent, err := os.MkdirTemp(memory, "troupe-storage-") //nolint:usetesting // t.TempDir cannot create it in memory

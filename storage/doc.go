@@ -63,6 +63,6 @@
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
 // move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.
-// The WAL (wal.go) is independent of these files. FS (fs.go) is the interface to the disk. For tests, package crashfs
+// The WAL (wal.go) is independent of these files. Package disk is the interface to the disk. For tests, package crashfs
 // simulates power cuts, and package faultfs makes calls fail.
 package storage

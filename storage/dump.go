@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -101,12 +102,12 @@ type DumpOptions struct {
 // Dump calls visit for each item in a file of a log, in all files of a partition's directory, or in a whole log
 // directory. It writes nothing, and may run while a broker uses the directory. An invalid item has its Damage set. Dump
 // returns the error of visit, or an error if a file cannot be read at all.
-func Dump(fsys FS, path string, opts DumpOptions, visit func(Dumped) error) error {
+func Dump(fsys disk.FS, path string, opts DumpOptions, visit func(Dumped) error) error {
 	return eachLogFile(fsys, path, func(name string) error { return dumpFile(fsys, name, opts, visit) })
 }
 
 // eachLogFile calls fn for a file, or for each log file in a directory.
-func eachLogFile(fsys FS, path string, fn func(name string) error) error {
+func eachLogFile(fsys disk.FS, path string, fn func(name string) error) error {
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return err
@@ -132,7 +133,7 @@ func eachLogFile(fsys FS, path string, fn func(name string) error) error {
 		case kindOf(name) != unknownFile:
 			err = fn(filepath.Join(path, name))
 		}
-		if err != nil && !isMissing(err) { // a broker may remove files meanwhile
+		if err != nil && !disk.IsMissing(err) { // a broker may remove files meanwhile
 			return err
 		}
 	}
@@ -140,10 +141,10 @@ func eachLogFile(fsys FS, path string, fn func(name string) error) error {
 }
 
 // isWholeLog returns whether a directory has a partition's log, a log that was set aside, or a HeldLog.
-func isWholeLog(fsys FS, path string) bool {
+func isWholeLog(fsys disk.FS, path string) bool {
 	if strings.HasSuffix(path, futureDirMark) {
 		_, err := fsys.Stat(filepath.Join(path, topicFile))
-		return !isMissing(err)
+		return !disk.IsMissing(err)
 	}
 	_, err := parsePartitionName(filepath.Base(path))
 	return err == nil || hasAnySuffix(path, strayDirMark, movedDirMark)
@@ -224,7 +225,7 @@ func baseOf(name string) wire.Offset {
 	return base
 }
 
-func dumpFile(fsys FS, name string, opts DumpOptions, visit func(Dumped) error) error {
+func dumpFile(fsys disk.FS, name string, opts DumpOptions, visit func(Dumped) error) error {
 	kind := kindOf(name)
 	switch kind {
 	case unknownFile:
@@ -233,7 +234,7 @@ func dumpFile(fsys FS, name string, opts DumpOptions, visit func(Dumped) error) 
 	default:
 		return dumpSmall(fsys, name, kind, visit)
 	}
-	f, size, err := openFileToRead(fsys, name)
+	f, size, err := disk.OpenToRead(fsys, name)
 	if err != nil {
 		return err
 	}
@@ -269,7 +270,7 @@ func dumpFile(fsys FS, name string, opts DumpOptions, visit func(Dumped) error) 
 	}
 }
 
-func dumpSegment(f File, name string, base wire.Offset, size int64, opts DumpOptions, visit func(Dumped) error) error {
+func dumpSegment(f disk.File, name string, base wire.Offset, size int64, opts DumpOptions, visit func(Dumped) error) error {
 	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
 	for {
@@ -303,9 +304,9 @@ func dumpSegment(f File, name string, base wire.Offset, size int64, opts DumpOpt
 	}
 }
 
-func dumpRecords(f File, d *Dumped) error {
+func dumpRecords(f disk.File, d *Dumped) error {
 	batch := make([]byte, d.Batch.Size()) // the checksum was valid, so the size is valid too
-	if err := readFull(f, batch, d.Position); err != nil {
+	if err := disk.ReadFull(f, batch, d.Position); err != nil {
 		return err
 	}
 	var r record.Reader // not closed, since the records still use its memory
@@ -319,7 +320,7 @@ func dumpRecords(f File, d *Dumped) error {
 	return nil
 }
 
-func dumpEntries(f File, name string, size int64, entryBytes int, visit func(Dumped) error, fill func(*Dumped, []byte)) error {
+func dumpEntries(f disk.File, name string, size int64, entryBytes int, visit func(Dumped) error, fill func(*Dumped, []byte)) error {
 	var failed error
 	at := int64(0)
 	err := eachEntry(f, size, entryBytes, func(b []byte) bool {
@@ -336,8 +337,8 @@ func dumpEntries(f File, name string, size int64, entryBytes int, visit func(Dum
 }
 
 // dumpSmall dumps a file that is read as a whole.
-func dumpSmall(fsys FS, name string, kind fileKind, visit func(Dumped) error) error {
-	content, err := readFile(fsys, name, maxCheckpointBytes)
+func dumpSmall(fsys disk.FS, name string, kind fileKind, visit func(Dumped) error) error {
+	content, err := disk.ReadFile(fsys, name, maxCheckpointBytes)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -39,7 +40,7 @@ func encodeEpochSum(epochs []byte) []byte {
 // saveEpochSum saves the checksum of the epoch file. If the disk is full, the next process compares the epochs with the
 // batches instead.
 func (l *Log) saveEpochSum(epochs []byte) error {
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochSumFile), encodeEpochSum(epochs), notDurably)
+	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochSumFile), encodeEpochSum(epochs), disk.NotDurably)
 	if isTemporary(err) {
 		return nil
 	}
@@ -112,15 +113,15 @@ func (l *Log) loadEpochs(durable wire.Offset) (first wire.Offset, verified bool,
 }
 
 // readEpochs reads the epoch file of a partition's directory. The result "verified" is true if the file's checksum is valid.
-func readEpochs(fsys FS, dir string) (epochs []EpochStart, verified bool, err error) {
-	content, err := readFile(fsys, filepath.Join(dir, epochFile), maxCheckpointBytes)
+func readEpochs(fsys disk.FS, dir string) (epochs []EpochStart, verified bool, err error) {
+	content, err := disk.ReadFile(fsys, filepath.Join(dir, epochFile), maxCheckpointBytes)
 	if err != nil {
 		return nil, false, err
 	}
 	if epochs, err = parseEpochs(content); err != nil {
 		return nil, false, err
 	}
-	sum, err := readFile(fsys, filepath.Join(dir, epochSumFile), maxCheckpointBytes)
+	sum, err := disk.ReadFile(fsys, filepath.Join(dir, epochSumFile), maxCheckpointBytes)
 	return epochs, err == nil && bytes.Equal(sum, encodeEpochSum(content)), nil
 }
 
@@ -198,7 +199,7 @@ func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) erro
 	}
 	// If the log has no records below its recovery point, it is normal that the epoch file is missing or has no epoch below
 	// this point. That case needs no warning.
-	none := isMissing(err) || errors.Is(err, errNoEpoch)
+	none := disk.IsMissing(err) || errors.Is(err, errNoEpoch)
 	if !none || durable > l.StartOffset() {
 		l.dir.log.Warn("leader epochs are unreadable and will be rebuilt", "topic", l.ref.Topic, "partition", l.ref.Partition, "err", err)
 	}

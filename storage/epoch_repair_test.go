@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -44,7 +45,7 @@ type place struct {
 	epoch    wire.LeaderEpoch
 }
 
-func segmentFiles(t *testing.T, fsys storage.FS) (names []string) {
+func segmentFiles(t *testing.T, fsys disk.FS) (names []string) {
 	t.Helper()
 	entries, err := fsys.ReadDir("data/orders-0")
 	if err != nil {
@@ -59,7 +60,7 @@ func segmentFiles(t *testing.T, fsys storage.FS) (names []string) {
 }
 
 // placesOf returns the places of the first, the middle and the last batch in a segment.
-func placesOf(t *testing.T, fsys storage.FS, name string) map[string]place {
+func placesOf(t *testing.T, fsys disk.FS, name string) map[string]place {
 	t.Helper()
 	var all []place
 	content := readFile(t, fsys, name)
@@ -77,16 +78,16 @@ func placesOf(t *testing.T, fsys storage.FS, name string) map[string]place {
 	return map[string]place{"first": all[0], "middle": all[len(all)/2], "last": all[len(all)-1]}
 }
 
-func (p place) set(t *testing.T, fsys storage.FS, epoch wire.LeaderEpoch) {
+func (p place) set(t *testing.T, fsys disk.FS, epoch wire.LeaderEpoch) {
 	t.Helper()
-	edit(t, fsys, p.file, func(f storage.File) error {
+	edit(t, fsys, p.file, func(f disk.File) error {
 		_, err := f.WriteAt(binary.BigEndian.AppendUint32(nil, uint32(epoch)), p.position+record.LeaderEpochAt)
 		return err
 	})
 }
 
 // epochLog writes a log of several segments. The batches from the third-last on are above the recovery point.
-func epochLog(t *testing.T, fsys storage.FS, layout func(int) wire.LeaderEpoch) *session {
+func epochLog(t *testing.T, fsys disk.FS, layout func(int) wire.LeaderEpoch) *session {
 	t.Helper()
 	s, err := openSession(fsys, "boot-1", &history{})
 	if err != nil {
@@ -109,7 +110,7 @@ func epochLog(t *testing.T, fsys storage.FS, layout func(int) wire.LeaderEpoch) 
 
 // expectHealthy checks that a log has all batches of its history with the right epochs, also on the disk, and accepts
 // appends in the next epoch.
-func (s *session) expectHealthy(t *testing.T, fsys storage.FS) {
+func (s *session) expectHealthy(t *testing.T, fsys disk.FS) {
 	t.Helper()
 	var want []byte
 	var epochs []storage.EpochStart
@@ -224,27 +225,27 @@ func TestWrongEpochFileChangesNoBatch(t *testing.T) {
 		for _, removed := range []bool{false, true} {
 			for i, more := 0, true; more; i++ {
 				t.Run(fmt.Sprintf("%s/without checksum=%t/byte %d", name, removed, i), func(t *testing.T) {
-					disk := crashfs.New()
-					s := epochLog(t, disk, layout)
+					fsys := crashfs.New()
+					s := epochLog(t, fsys, layout)
 					h := s.h
 					if err := s.close(); err != nil {
 						t.Fatal(err)
 					}
-					content := readFile(t, disk, file)
+					content := readFile(t, fsys, file)
 					if more = i+1 < min(len(content), 40); content[i] == '\n' {
 						return
 					}
-					edit(t, disk, file, func(f storage.File) error { _, err := f.WriteAt([]byte{content[i] ^ 1}, int64(i)); return err })
+					edit(t, fsys, file, func(f disk.File) error { _, err := f.WriteAt([]byte{content[i] ^ 1}, int64(i)); return err })
 					if removed {
-						if err := disk.Remove(sum); err != nil {
+						if err := fsys.Remove(sum); err != nil {
 							t.Fatal(err)
 						}
 					}
-					s, err := openSession(disk, "boot-1", h)
+					s, err := openSession(fsys, "boot-1", h)
 					if err != nil {
 						t.Fatal(err)
 					}
-					s.expectHealthy(t, disk)
+					s.expectHealthy(t, fsys)
 				})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -49,7 +50,7 @@ func (l *Log) lastBatchBelow(offset wire.Offset) (wire.Offset, wire.LeaderEpoch,
 // speaks against the list.
 func (l *Log) replaceEpochs(durable wire.Offset) error {
 	old := l.epochs
-	sum, err := readFile(l.dir.fsys, filepath.Join(l.path, epochSumFile), maxCheckpointBytes)
+	sum, err := disk.ReadFile(l.dir.fsys, filepath.Join(l.path, epochSumFile), maxCheckpointBytes)
 	if err == nil && len(sum) == len(encodeEpochSum(nil)) {
 		old = nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -100,7 +101,7 @@ func (l *Log) saveEpochs() error {
 	if content == nil {
 		return nil
 	}
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochFile), content, durably)
+	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochFile), content, disk.Durably)
 	if err == nil {
 		err = l.saveEpochSum(content)
 	}

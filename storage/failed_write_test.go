@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -99,7 +100,7 @@ func TestRecoveryTruncatesLogAtLostPageOnlyAfterFailedSync(t *testing.T) {
 }
 
 // losePage overwrites the batch at an offset with zeros.
-func losePage(t *testing.T, fsys storage.FS, h *history, at wire.Offset) {
+func losePage(t *testing.T, fsys disk.FS, h *history, at wire.Offset) {
 	t.Helper()
 	position := int64(0)
 	for _, e := range h.batches {

@@ -1,12 +1,11 @@
 package storage
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -17,7 +16,7 @@ import (
 // kernel may not report errors of these writes after the file was closed. If the volume can be synced as a whole, the files with
 // unsynced writes may be closed: see segment.dirty.
 type fileCache struct {
-	fsys    FS
+	fsys    disk.FS
 	limit   int
 	metrics *Metrics
 
@@ -31,7 +30,7 @@ type fileCache struct {
 // openFile is a file with a count of references. It is closed when the last reference is released. A file in the cache
 // has one reference from the cache.
 type openFile struct {
-	File
+	disk.File
 	cache *fileCache
 	slot  *fileSlot
 	index int // index in the ring; the cache's mutex guards it
@@ -58,7 +57,7 @@ func (slot *fileSlot) acquire() *openFile {
 
 // open opens the slot's file and adds it to the cache. The caller gets a reference.
 func (c *fileCache) open(slot *fileSlot, name string) (*openFile, error) {
-	file, err := c.fsys.OpenFile(name, os.O_RDWR, filePerm)
+	file, err := c.fsys.OpenFile(name, os.O_RDWR, disk.FilePerm)
 	if err != nil {
 		return nil, err
 	}
@@ -164,37 +163,3 @@ func (f *openFile) Release() {
 		f.cache.metrics.OpenFiles.Dec()
 	}
 }
-
-const (
-	filePerm fs.FileMode = 0o644
-	dirPerm  fs.FileMode = 0o755
-)
-
-// openFileToRead opens a file, and returns it with its size.
-func openFileToRead(fsys FS, name string) (File, int64, error) {
-	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, 0, err
-	}
-	size, err := f.Size()
-	if err != nil {
-		return nil, 0, errors.Join(err, f.Close())
-	}
-	return f, size, nil
-}
-
-// readFile reads a whole file. It returns an error if the file is larger than limit bytes.
-func readFile(fsys FS, name string, limit int64) ([]byte, error) {
-	f, size, err := openFileToRead(fsys, name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	if size > limit {
-		return nil, &fs.PathError{Op: "read", Path: name, Err: errTooLarge}
-	}
-	content := make([]byte, size)
-	return content, readFull(f, content, 0)
-}
-
-var errTooLarge = errors.New("the file is larger than any valid one")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -177,7 +178,7 @@ func (l *Log) invalidRecords(base wire.Offset, err error) error {
 // readBatch reads one whole batch and verifies its checksum.
 func (l *Log) readBatch(f *openFile, s *segment, position int64, h *record.Header) (*wire.Buffer, error) {
 	batch := wire.NewBuffer(h.Size())
-	err := readFull(f, batch.Bytes, position)
+	err := disk.ReadFull(f, batch.Bytes, position)
 	if err != nil {
 		err = &readError{err}
 	} else if !record.VerifyCRC(batch.Bytes) {

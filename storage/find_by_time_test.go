@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -149,7 +150,7 @@ func TestMissingOrWrongIndexesAreRebuilt(t *testing.T) {
 				if err := d.Close(); err != nil {
 					t.Fatal(err)
 				}
-				if found, err := Verify(OSFS{}, path); err != nil || suffix == indexSuffix && len(found) > 0 {
+				if found, err := Verify(disk.OSFS{}, path); err != nil || suffix == indexSuffix && len(found) > 0 {
 					t.Errorf("Verify found %v, %v; want rebuilt index files", found, err)
 				}
 			})

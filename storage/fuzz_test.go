@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -153,7 +154,7 @@ func FuzzWrongIndexFilesLoseNoData(f *testing.F) {
 		if _, _, _, err := l.OffsetForTimestamp(testNow.UnixMilli()+5, 38); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Verify(OSFS{}, path); err != nil {
+		if _, err := Verify(disk.OSFS{}, path); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -199,7 +200,7 @@ func FuzzWrongIndexOfAbortedTransactionsCausesNoError(f *testing.F) {
 		if len(aborted) > max(1, len(index)/abortedEntryBytes) {
 			t.Fatalf("aborted transactions = %v, want at most one for each entry", aborted)
 		}
-		if _, err := Verify(OSFS{}, path); err != nil {
+		if _, err := Verify(disk.OSFS{}, path); err != nil {
 			t.Fatal(err)
 		}
 	})

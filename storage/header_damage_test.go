@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -29,11 +30,11 @@ func headerBits(t *testing.T) (bits []int) {
 	return slices.Compact(bits)
 }
 
-func (p place) flip(t *testing.T, fsys storage.FS, bit int) {
+func (p place) flip(t *testing.T, fsys disk.FS, bit int) {
 	t.Helper()
 	at := p.position + int64(bit/8)
 	changed := readFile(t, fsys, p.file)[at] ^ 1<<(bit%8)
-	edit(t, fsys, p.file, func(f storage.File) error { _, err := f.WriteAt([]byte{changed}, at); return err })
+	edit(t, fsys, p.file, func(f disk.File) error { _, err := f.WriteAt([]byte{changed}, at); return err })
 }
 
 // stoppedLog returns the disk of a broker that was stopped or killed, and the batches of its log.
@@ -160,11 +161,11 @@ func TestReplicaWithFlippedBitInHeaderEqualsLeaderAfterRepair(t *testing.T) {
 }
 
 func TestVerifyNamesBatchWithRaisedBaseOffset(t *testing.T) {
-	disk, _ := stoppedLog(t, false)
-	p := placesOf(t, disk, segmentFiles(t, disk)[1])["middle"]
-	p.flip(t, disk, 8*(record.BaseOffsetAt+6))
-	found, err := storage.Verify(disk, "data")
-	found = slices.DeleteFunc(found, func(d storage.Damage) bool { return d.File != p.file }) // the indexes do not match the batch either
+	fsys, _ := stoppedLog(t, false)
+	p := placesOf(t, fsys, segmentFiles(t, fsys)[1])["middle"]
+	p.flip(t, fsys, 8*(record.BaseOffsetAt+6))
+	found, err := storage.Verify(fsys, "data")
+	found = slices.DeleteFunc(found, func(d disk.Damage) bool { return d.File != p.file }) // the indexes do not match the batch either
 	if err != nil || len(found) != 1 || found[0].Position != p.position {
 		t.Errorf("Verify = %v, %v; want only damage at position %d of %s", found, err, p.position, p.file)
 	}
@@ -232,14 +233,14 @@ func TestReplicaIsRepairedIfDamagedHeaderFitsItsNeighbours(t *testing.T) {
 		"a lowered base offset closes the final gap": {compacted, true, 3, 2, lowestOfOffset, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			disk := copiedLog(t, test.leader[:test.copied], false)
-			file := segmentFiles(t, disk)[0]
-			place{file: file, position: int64(test.batch * sizedBatchBytes)}.flip(t, disk, test.bit)
-			edit(t, disk, file, func(f storage.File) error {
+			fsys := copiedLog(t, test.leader[:test.copied], false)
+			file := segmentFiles(t, fsys)[0]
+			place{file: file, position: int64(test.batch * sizedBatchBytes)}.flip(t, fsys, test.bit)
+			edit(t, fsys, file, func(f disk.File) error {
 				_, err := f.WriteAt(test.tail, int64(test.copied*sizedBatchBytes))
 				return err
 			})
-			if err := repair(t, disk, test.leader, test.compact, finders["a backwards reader"]); err != nil {
+			if err := repair(t, fsys, test.leader, test.compact, finders["a backwards reader"]); err != nil {
 				t.Error(err)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -128,7 +129,7 @@ func searchEntries(r io.ReaderAt, n, entryBytes int, limit int64, key func([]byt
 		return entry, false, err
 	}
 	block := window[:(high-low)*entryBytes]
-	if err := readFull(r, block, int64(low)*int64(entryBytes)); err != nil {
+	if err := disk.ReadFull(r, block, int64(low)*int64(entryBytes)); err != nil {
 		return entry, false, err
 	}
 	i := sort.Search(high-low, func(i int) bool { return key(block[i*entryBytes:]) > limit })
@@ -145,7 +146,7 @@ func searchEntries(r io.ReaderAt, n, entryBytes int, limit int64, key func([]byt
 func narrow(r io.ReaderAt, entry []byte, n int, limit int64, key func([]byte) int64) (low, high int, err error) {
 	for high = n; high-low > lookupWindow/len(entry); {
 		middle := (low + high) / 2
-		if err := readFull(r, entry, int64(middle)*int64(len(entry))); err != nil {
+		if err := disk.ReadFull(r, entry, int64(middle)*int64(len(entry))); err != nil {
 			return 0, 0, err
 		}
 		if key(entry) <= limit {
@@ -185,7 +186,7 @@ func eachEntry(r io.ReaderAt, fileSize int64, entryBytes int, visit func([]byte)
 	step := int64(scanWindow / entryBytes * entryBytes)
 	for at := int64(0); at < fileSize; at += step {
 		block := window[:min(step, fileSize-at)]
-		if err := readFull(r, block, at); err != nil {
+		if err := disk.ReadFull(r, block, at); err != nil {
 			return err
 		}
 		for entry := range slices.Chunk(block, entryBytes) {

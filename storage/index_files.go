@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -128,7 +129,7 @@ func (l *Log) loadIndexes(s *segment) error {
 // checkIndexFiles reads both index files of a sealed segment.
 func (l *Log) checkIndexFiles(s *segment) (indexes, error) {
 	x := newIndexes()
-	err := l.checkFile(l.file(s.base, indexSuffix), func(f File, size int64) (ok bool, err error) {
+	err := l.checkFile(l.file(s.base, indexSuffix), func(f disk.File, size int64) (ok bool, err error) {
 		x.diskIndex, _, ok, err = checkIndex(f, size, s.size, math.MaxUint32)
 		return ok, err
 	})
@@ -147,7 +148,7 @@ func (l *Log) checkIndexFiles(s *segment) (indexes, error) {
 // was written when the segment had at least segmentBytes.
 func (l *Log) loadTimes(s *segment, x *indexes, limit uint32, segmentBytes int64) error {
 	var newest timeEntry
-	err := l.checkFile(l.file(s.base, timesSuffix), func(f File, size int64) (ok bool, err error) {
+	err := l.checkFile(l.file(s.base, timesSuffix), func(f disk.File, size int64) (ok bool, err error) {
 		x.diskTimes, newest, ok, err = checkTimes(f, size, limit)
 		if err != nil || !ok {
 			return ok, err
@@ -166,8 +167,8 @@ func (l *Log) loadTimes(s *segment, x *indexes, limit uint32, segmentBytes int64
 	return l.checkTimeEntry(s, newest, x.diskIndex)
 }
 
-func (l *Log) checkFile(name string, check func(File, int64) (bool, error)) error {
-	f, size, err := openFileToRead(l.dir.fsys, name)
+func (l *Log) checkFile(name string, check func(disk.File, int64) (bool, error)) error {
+	f, size, err := disk.OpenToRead(l.dir.fsys, name)
 	if err != nil {
 		return err
 	}
@@ -345,7 +346,7 @@ func (x *indexes) describedBytes(size int64) int64 {
 }
 
 func (l *Log) writeEntries(name string, at int64, entries []byte) error {
-	f, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+	f, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, disk.FilePerm)
 	if err != nil {
 		return err
 	}

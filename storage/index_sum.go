@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -31,7 +32,7 @@ func encodeIndexSum(entries uint32, base wire.Offset, end int64) []byte {
 
 // saveIndexSum writes the checksum file of an index. If the disk is full, the next process rebuilds the index instead.
 func (l *Log) saveIndexSum(s *segment, suffix string, entries uint32, end int64) error {
-	err := writeFileAtomically(l.dir.fsys, l.file(s.base, suffix), encodeIndexSum(entries, s.base, end), notDurably)
+	err := writeFileAtomically(l.dir.fsys, l.file(s.base, suffix), encodeIndexSum(entries, s.base, end), disk.NotDurably)
 	if isTemporary(err) {
 		return nil
 	}
@@ -41,7 +42,7 @@ func (l *Log) saveIndexSum(s *segment, suffix string, entries uint32, end int64)
 // checkIndexSum compares an index file of size bytes with its checksum file. It returns the end of the part of the segment
 // that the index describes, or -1 if the checksum is missing or wrong. It also returns the CRC-32C of the first kept bytes,
 // to which the log appends the next entries.
-func (l *Log) checkIndexSum(s *segment, suffix string, f File, kept, size int64) (end int64, keptSum uint32, err error) {
+func (l *Log) checkIndexSum(s *segment, suffix string, f disk.File, kept, size int64) (end int64, keptSum uint32, err error) {
 	if keptSum, err = sumOfRange(0, f, 0, kept); err != nil {
 		return -1, 0, err
 	}
@@ -50,7 +51,7 @@ func (l *Log) checkIndexSum(s *segment, suffix string, f File, kept, size int64)
 		return -1, 0, err
 	}
 	end = -1
-	if b, err := readFile(l.dir.fsys, l.file(s.base, suffix), indexSumBytes); err == nil && len(b) == indexSumBytes {
+	if b, err := disk.ReadFile(l.dir.fsys, l.file(s.base, suffix), indexSumBytes); err == nil && len(b) == indexSumBytes {
 		if claimed := int64(binary.BigEndian.Uint64(b)); string(b) == string(encodeIndexSum(entries, s.base, claimed)) {
 			end = claimed
 		}
@@ -64,7 +65,7 @@ func sumOfRange(sum uint32, f io.ReaderAt, from, to int64) (uint32, error) {
 	defer windows.Put(window)
 	for ; from < to; from += scanWindow {
 		chunk := window[:min(scanWindow, to-from)]
-		if err := readFull(f, chunk, from); err != nil {
+		if err := disk.ReadFull(f, chunk, from); err != nil {
 			return 0, err
 		}
 		sum = crc32.Update(sum, castagnoli, chunk)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 )
 
@@ -19,7 +20,7 @@ import (
 type expectedState[M any] interface {
 	*M
 	clone() *M
-	check(t *testing.T, fsys storage.FS, boot string) // opens the log and compares it with the expected state
+	check(t *testing.T, fsys disk.FS, boot string) // opens the log and compares it with the expected state
 }
 
 // interrupted is a script that was stopped after some step, or in which a file system call failed. A step is a call
@@ -35,7 +36,7 @@ type interrupted[M any, P expectedState[M]] struct {
 
 // stoppedAtEach runs a script several times, and stops it after step 1, 1+stride, 1+2*stride and so on. Sample selects
 // some of these steps, unless -thorough is set.
-func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.FS, P) error, stride int64) iter.Seq[interrupted[M, P]] {
+func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(disk.FS, P) error, stride int64) iter.Seq[interrupted[M, P]] {
 	t.Helper()
 	whole := crashfs.New()
 	if err := script(whole, new(M)); err != nil {
@@ -45,10 +46,10 @@ func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.
 	return func(yield func(interrupted[M, P]) bool) {
 		for i := range storage.Sample(t, int((whole.Steps()+stride-1)/stride)) {
 			n := 1 + int64(i)*stride
-			disk, known := crashfs.New(), P(new(M))
-			disk.AfterStep(n, nil)
-			err := script(disk, known)
-			if !yield(interrupted[M, P]{fmt.Sprintf("step=%d", n), uint64(n), disk, known, err}) {
+			fsys, known := crashfs.New(), P(new(M))
+			fsys.AfterStep(n, nil)
+			err := script(fsys, known)
+			if !yield(interrupted[M, P]{fmt.Sprintf("step=%d", n), uint64(n), fsys, known, err}) {
 				return
 			}
 		}
@@ -57,7 +58,7 @@ func stoppedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.
 
 // failedAtEach runs a script many times, and each time another file system call fails. With -thorough, each call that
 // matches one of diskFaults or extraFaults fails once. Otherwise Sample selects some of these calls.
-func failedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.FS, P) error, extraFaults ...faultfs.Rule) iter.Seq[interrupted[M, P]] {
+func failedAtEach[M any, P expectedState[M]](t *testing.T, script func(disk.FS, P) error, extraFaults ...faultfs.Rule) iter.Seq[interrupted[M, P]] {
 	t.Helper()
 	whole := faultfs.New(crashfs.New())
 	if err := script(whole, new(M)); err != nil {
@@ -73,12 +74,12 @@ func failedAtEach[M any, P expectedState[M]](t *testing.T, script func(storage.F
 	return func(yield func(interrupted[M, P]) bool) {
 		for i := range storage.Sample(t, len(faults)) {
 			fault := faults[i]
-			disk, known := crashfs.New(), P(new(M))
-			fsys := faultfs.New(disk)
+			below, known := crashfs.New(), P(new(M))
+			fsys := faultfs.New(below)
 			fsys.Fail(fault)
 			err := script(fsys, known)
 			name := fmt.Sprintf("%s=%d/err=%v/short=%d", fault.Kind, fault.Nth, fault.Err, fault.Short)
-			if !yield(interrupted[M, P]{name, uint64(fault.Nth), disk, known, err}) {
+			if !yield(interrupted[M, P]{name, uint64(fault.Nth), below, known, err}) {
 				return
 			}
 		}
@@ -117,7 +118,7 @@ func (i interrupted[M, P]) powerCut(t *testing.T, seed uint64) {
 
 // powerCutTwice cuts the power at the end of the script. Then it calls useLog, and cuts the power again after one of
 // the next maxSteps steps, chosen at random.
-func (i interrupted[M, P]) powerCutTwice(t *testing.T, seed uint64, maxSteps int64, useLog func(storage.FS, P)) {
+func (i interrupted[M, P]) powerCutTwice(t *testing.T, seed uint64, maxSteps int64, useLog func(disk.FS, P)) {
 	rng := i.chances(seed)
 	found, known := i.disk.Crash(rng), P(i.known.clone())
 	found.AfterStep(1+rng.Int64N(maxSteps), nil)

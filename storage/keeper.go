@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -202,7 +203,7 @@ func (d *Dir) syncBefore(removals []removal) (unsynced map[string]bool) {
 	errs := inParallel(len(parents), syncConcurrency, func(i int) error { return d.fsys.SyncDir(parents[i]) })
 	unsynced = make(map[string]bool)
 	for i, err := range errs {
-		if err != nil && !isMissing(err) {
+		if err != nil && !disk.IsMissing(err) {
 			unsynced[parents[i]] = true
 			d.handleError("sync", nil, err)
 		}
@@ -258,9 +259,9 @@ func (l *Log) pruneSnapshots() {
 func (d *Dir) handleError(what string, l *Log, err error) {
 	switch {
 	case err == nil || l != nil && l.closed.Load():
-	case IsFull(err):
+	case disk.IsFull(err):
 		d.becomeFull()
-	case IsOutOfDescriptors(err):
+	case disk.IsOutOfDescriptors(err):
 		d.log.Warn("too many open files", "dir", d.path, "err", err)
 	case l != nil:
 		d.fail(l.wrap(what, l.EndOffset(), err))

@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -48,9 +46,9 @@ func newIdentity() Identity {
 
 // ReadIdentity reads meta.json. The error is fs.ErrNotExist if the file is missing: the directory is new, or its disk is
 // not mounted.
-func ReadIdentity(fsys FS, dir string) (Identity, error) {
+func ReadIdentity(fsys disk.FS, dir string) (Identity, error) {
 	name := filepath.Join(dir, metaFile)
-	content, err := readFile(fsys, name, 1<<20)
+	content, err := disk.ReadFile(fsys, name, 1<<20)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -103,7 +101,7 @@ func parseIdentity(content []byte) (Identity, error) {
 	return id, nil
 }
 
-func saveIdentity(fsys FS, dir string, id Identity) error {
+func saveIdentity(fsys disk.FS, dir string, id Identity) error {
 	content, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err
@@ -114,56 +112,10 @@ func saveIdentity(fsys FS, dir string, id Identity) error {
 	}
 	// The checksum is the first field, so that the file stays valid JSON without its line.
 	content = fmt.Appendf(nil, "{\n  %q: %q,%s", checksumField, checksum, content[1:])
-	return writeFileAtomically(fsys, filepath.Join(dir, metaFile), append(content, '\n'), durably)
+	return writeFileAtomically(fsys, filepath.Join(dir, metaFile), append(content, '\n'), disk.Durably)
 }
 
-// Values for durable, a parameter of writeFileAtomically. After a crash of the process, the file has its old or its
-// new content in either case. After a power cut, this is certain only for a durable write.
-const (
-	durably    = true
-	notDurably = false
-)
-
-const tmpSuffix = ".tmp"
-
-// writeFileAtomically writes content to a temporary file and renames it.
-func writeFileAtomically(fsys FS, name string, content []byte, durable bool) error {
-	return replaceFile(fsys, name, content, filePerm, durable)
+// writeFileAtomically calls disk.ReplaceFile with the usual permissions.
+func writeFileAtomically(fsys disk.FS, name string, content []byte, durable bool) error {
+	return disk.ReplaceFile(fsys, name, content, disk.FilePerm, durable)
 }
-
-// replaceFile does the same as writeFileAtomically for a file with the given permissions.
-func replaceFile(fsys FS, name string, content []byte, perm fs.FileMode, durable bool) (err error) {
-	tmp := name + tmpSuffix
-	f, err := fsys.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, perm)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(content, 0)
-	if err == nil && durable {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	if durable {
-		return fsys.SyncDir(filepath.Dir(name))
-	}
-	return nil
-}
-
-// readFull reads len(p) bytes at a position, or returns an error.
-func readFull(r io.ReaderAt, p []byte, at int64) error {
-	n, err := r.ReadAt(p, at)
-	if n == len(p) {
-		return nil
-	}
-	if err == nil || errors.Is(err, io.EOF) {
-		return io.ErrUnexpectedEOF
-	}
-	return err
-}
-
-func isMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }

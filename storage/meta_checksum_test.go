@@ -7,12 +7,14 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func TestNoFlippedBitChangesTheIdentityOfADirectory(t *testing.T) {
 	dir := t.TempDir()
 	want := Identity{Version: metaVersion, DirectoryID: "directory", ClusterID: "cluster", BrokerID: 2, RaftID: 1 << 63}
-	if err := saveIdentity(OSFS{}, dir, want); err != nil {
+	if err := saveIdentity(disk.OSFS{}, dir, want); err != nil {
 		t.Fatal(err)
 	}
 	intact, err := os.ReadFile(filepath.Join(dir, metaFile))

@@ -3,7 +3,6 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,48 +30,12 @@ func smallVolume(t *testing.T) string {
 	return path
 }
 
-// On an overlay, one syncfs cannot replace the fsyncs of all files: see syncsWhole. So OpenVolume must refuse an overlay, and the
-// syncer then syncs each file.
-func TestOpenVolumeRefusesOverlayFileSystem(t *testing.T) {
-	parts := t.TempDir()
-	for _, name := range []string{"lower", "upper", "work", "merged"} {
-		if err := os.Mkdir(filepath.Join(parts, name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	merged := filepath.Join(parts, "merged")
-	options := fmt.Sprintf("lowerdir=%[1]s/lower,upperdir=%[1]s/upper,workdir=%[1]s/work", parts)
-	if err := unix.Mount("overlay", merged, "overlay", 0, options); err != nil {
-		t.Skipf("mounting an overlay: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(merged, 0); err != nil {
-			t.Errorf("unmount returned %v, want no error; it fails if a file is still open", err)
-		}
-	})
-	for path, want := range map[string]string{merged: "overlay", "/proc": "proc"} {
-		dir, err := os.Open(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := fileSystemOf(int(dir.Fd()), "", unix.AT_EMPTY_PATH); got != want {
-			t.Errorf("type of the file system of %s = %q, want %q", path, got, want)
-		}
-		if err := dir.Close(); err != nil {
-			t.Error(err)
-		}
-	}
-	if _, err := (OSFS{}).OpenVolume(merged); !errors.Is(err, errors.ErrUnsupported) {
-		t.Errorf("OpenVolume on an overlay returned %v, want %v", err, errors.ErrUnsupported)
-	}
-}
-
 func TestFullVolumeRefusesAppendsUntilRetention(t *testing.T) {
 	for name, reserve := range map[string]int64{"with a reserve": 1 << 20, "without a reserve": 0} {
 		t.Run(name, func(t *testing.T) {
 			cfg := testDirConfig()
 			cfg.ReserveBytes = reserve
-			d, err := OpenDir(OSFS{}, smallVolume(t), cfg, slog.New(slog.DiscardHandler))
+			d, err := OpenDir(disk.OSFS{}, smallVolume(t), cfg, slog.New(slog.DiscardHandler))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -107,7 +71,7 @@ func TestFullVolumeRefusesAppendsUntilRetention(t *testing.T) {
 				t.Errorf("offset of the next append = %d, want %d", base, end)
 			}
 			syncLog(t, l)
-			if found, err := Verify(OSFS{}, d.Path()); err != nil || len(found) > 0 {
+			if found, err := Verify(disk.OSFS{}, d.Path()); err != nil || len(found) > 0 {
 				t.Errorf("Verify found %v, %v; want no damage", found, err)
 			}
 			if err := d.Close(); err != nil {
@@ -125,7 +89,7 @@ func TestLogOnFullVolumeIsRecoveredAndRead(t *testing.T) {
 			cfg := testDirConfig()
 			cfg.ReserveBytes = reserve
 			open := func(cfg DirConfig) (*Dir, *Log) {
-				d, err := OpenDir(OSFS{}, path, cfg, slog.New(slog.DiscardHandler))
+				d, err := OpenDir(disk.OSFS{}, path, cfg, slog.New(slog.DiscardHandler))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -175,7 +139,7 @@ func TestLogOnFullVolumeIsRecoveredAndRead(t *testing.T) {
 			if err := d.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if found, err := Verify(OSFS{}, path); err != nil || len(found) > 0 {
+			if found, err := Verify(disk.OSFS{}, path); err != nil || len(found) > 0 {
 				t.Errorf("Verify found %v, %v; want no damage", found, err)
 			}
 		})
@@ -192,7 +156,7 @@ func fillVolume(t *testing.T, volume string) {
 	for step := 1 << 20; err == nil || step > 1; {
 		if _, err = f.Write(make([]byte, step)); err != nil {
 			step = max(step/2, 1)
-			if step == 1 && IsFull(err) {
+			if step == 1 && disk.IsFull(err) {
 				break
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -35,7 +36,7 @@ func BeginMove(l *Log, to *Dir) (*Move, error) {
 	if err := to.CheckRoomFor(l.Size()); err != nil {
 		return nil, err
 	}
-	if _, err := to.fsys.Stat(filepath.Join(to.path, l.ref.String())); !isMissing(err) {
+	if _, err := to.fsys.Stat(filepath.Join(to.path, l.ref.String())); !disk.IsMissing(err) {
 		return nil, fmt.Errorf("log directory %s may already have a log of %s", to.path, l.ref)
 	}
 	for _, earlier := range []HeldLog{future, moved} { // the open log is newer
@@ -46,7 +47,7 @@ func BeginMove(l *Log, to *Dir) (*Move, error) {
 	if err := to.checkMounted(); err != nil {
 		return nil, err
 	}
-	if err := to.fsys.MkdirAll(m.path, dirPerm); err != nil {
+	if err := to.fsys.MkdirAll(m.path, disk.DirPerm); err != nil {
 		return nil, m.writeError(err)
 	}
 	return m, nil

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Appends, retention, compaction and truncation go on while a log is copied. So a move copies in rounds, and each round
@@ -117,7 +119,7 @@ func (l *Log) sourceFiles() (files []sourceFile, err error) {
 		digits, _, _ := strings.Cut(name, ".")
 		_, hasOffset := parseOffsetFile(digits, "")
 		f := sourceFile{name: name, volatile: !hasOffset}
-		if entry.IsDir() || name == topicFile || hasAnySuffix(name, logSuffix, tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix) {
+		if entry.IsDir() || name == topicFile || hasAnySuffix(name, logSuffix, disk.TmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix) {
 			continue
 		}
 		if slices.Contains(cacheSuffixes, suffixOf(name)) {
@@ -130,7 +132,7 @@ func (l *Log) sourceFiles() (files []sourceFile, err error) {
 		case err == nil:
 			f.changes, f.size, f.modified = generation, info.Size(), info.ModTime().UnixNano()
 			files = append(files, f)
-		case !isMissing(err):
+		case !disk.IsMissing(err):
 			return nil, err
 		}
 	}
@@ -147,7 +149,7 @@ func (m *Move) removeOthers(files []sourceFile) error {
 		if wanted[name] {
 			continue
 		}
-		if err := m.to.fsys.Remove(filepath.Join(m.path, name)); err != nil && !isMissing(err) {
+		if err := m.to.fsys.Remove(filepath.Join(m.path, name)); err != nil && !disk.IsMissing(err) {
 			return m.writeError(err)
 		}
 		m.copied.Add(-have.counted)
@@ -159,7 +161,7 @@ func (m *Move) removeOthers(files []sourceFile) error {
 // copyFile brings one file of the copy up to date, and syncs it.
 func (m *Move) copyFile(l *Log, f *sourceFile, pace func(int64) error) (err error) {
 	position := m.validBytes(f)
-	target, err := m.to.fsys.OpenFile(filepath.Join(m.path, f.name), os.O_RDWR|os.O_CREATE, filePerm)
+	target, err := m.to.fsys.OpenFile(filepath.Join(m.path, f.name), os.O_RDWR|os.O_CREATE, disk.FilePerm)
 	if err != nil {
 		return m.writeError(err)
 	}
@@ -190,7 +192,7 @@ func (m *Move) note(f *sourceFile, bytes int64, whole bool) {
 }
 
 // copyBytes copies a file from a position on.
-func (m *Move) copyBytes(l *Log, f *sourceFile, target File, position int64, pace func(int64) error) error {
+func (m *Move) copyBytes(l *Log, f *sourceFile, target disk.File, position int64, pace func(int64) error) error {
 	source, err := l.openSource(f)
 	if err != nil {
 		return readErrorOf(f, err)
@@ -205,7 +207,7 @@ func (m *Move) copyBytes(l *Log, f *sourceFile, target File, position int64, pac
 			return err
 		}
 		m.buffer = slices.Grow(m.buffer[:0], int(n))[:n]
-		if err := readFull(source, m.buffer, position); err != nil {
+		if err := disk.ReadFull(source, m.buffer, position); err != nil {
 			return readErrorOf(f, err)
 		}
 		_, err := target.WriteAt(m.buffer, position)
@@ -222,7 +224,7 @@ func (m *Move) copyBytes(l *Log, f *sourceFile, target File, position int64, pac
 
 // openSource opens a file for reading. If the file was replaced since the round has listed it, the result may be the new file.
 // Then the next round finds another version.
-func (l *Log) openSource(f *sourceFile) (File, error) {
+func (l *Log) openSource(f *sourceFile) (disk.File, error) {
 	l.naming.RLock()
 	defer l.naming.RUnlock()
 	name := filepath.Join(l.path, f.name)
@@ -233,7 +235,7 @@ func (l *Log) openSource(f *sourceFile) (File, error) {
 }
 
 func readErrorOf(f *sourceFile, err error) error {
-	if isMissing(err) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if disk.IsMissing(err) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errSourceChanged
 	}
 	return fmt.Errorf("read %s: %w", f.name, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -48,7 +49,7 @@ type moveRun struct {
 	final *logContent // nil until the log has stopped changing, and is synced
 }
 
-func (r *moveRun) run(fsys storage.FS) error {
+func (r *moveRun) run(fsys disk.FS) error {
 	s, err := openKeyed(fsys, "boot-1", &r.keyed)
 	if err != nil {
 		return err
@@ -96,7 +97,7 @@ func (r *moveRun) run(fsys storage.FS) error {
 }
 
 // problem returns what is wrong with the disk after a crash. Each log that a broker might use must be whole.
-func (r *moveRun) problem(fsys storage.FS, boot string) error {
+func (r *moveRun) problem(fsys disk.FS, boot string) error {
 	live, whole := 0, 0
 	for _, path := range []string{"data", "more"} {
 		d, err := storage.OpenDir(fsys, path, dirConfig(boot), nopLogger())
@@ -154,25 +155,25 @@ func (r *moveRun) compareLog(d *storage.Dir) error {
 
 // crashMove stops a move at each step, beginning with the last one, and returns the first problem after a kill or a power cut. It
 // plants a bug with wrap.
-func crashMove(wrap func(storage.FS) storage.FS) error {
+func crashMove(wrap func(disk.FS) disk.FS) error {
 	whole, first := crashfs.New(), int64(0)
 	if err := (&moveRun{began: func() { first = whole.Steps() }}).run(wrap(whole)); err != nil {
 		return err
 	}
 	for step := whole.Steps() - first; step > 0; step-- {
-		disk := crashfs.New()
-		r := &moveRun{began: func() { disk.AfterStep(disk.Steps()+step, nil) }}
-		_ = r.run(wrap(disk)) // fails at the step
+		fsys := crashfs.New()
+		r := &moveRun{began: func() { fsys.AfterStep(fsys.Steps()+step, nil) }}
+		_ = r.run(wrap(fsys)) // fails at the step
 		cuts := uint64(1)
 		if r.final != nil {
 			cuts = 6
 		}
 		for seed := range cuts {
-			if err := r.problem(disk.Crash(rand.New(rand.NewPCG(uint64(step), seed))), "boot-2"); err != nil {
+			if err := r.problem(fsys.Crash(rand.New(rand.NewPCG(uint64(step), seed))), "boot-2"); err != nil {
 				return fmt.Errorf("power cut %d at step %d: %w", seed, step, err)
 			}
 		}
-		if err := r.problem(disk.Kill(), "boot-1"); err != nil {
+		if err := r.problem(fsys.Kill(), "boot-1"); err != nil {
 			return fmt.Errorf("kill at step %d: %w", step, err)
 		}
 	}
@@ -182,27 +183,27 @@ func crashMove(wrap func(storage.FS) storage.FS) error {
 func TestCrashAtAnyStepOfMoveLeavesWholeLog(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	if err := crashMove(func(disk storage.FS) storage.FS { return disk }); err != nil {
+	if err := crashMove(func(fsys disk.FS) disk.FS { return fsys }); err != nil {
 		t.Error(err)
 	}
 }
 
 // plantedFS makes a move behave as if it had a bug.
 type plantedFS struct {
-	storage.FS
+	disk.FS
 	lateSync bool     // the segments of the copy are synced only after the rename of the old log
 	noRecopy bool     // a segment that the copy has is not copied again from its beginning
 	unsynced []string // with lateSync
 }
 
 type plantedFile struct {
-	storage.File
+	disk.File
 	fs    *plantedFS
 	name  string
 	stale bool
 }
 
-func (p *plantedFS) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+func (p *plantedFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	f, err := p.FS.OpenFile(name, flag, perm)
 	if err == nil && strings.Contains(name, "-future/") && strings.HasSuffix(name, ".log") {
 		return &plantedFile{File: f, fs: p, name: name}, nil
@@ -252,8 +253,8 @@ func TestCrashesOfMoveFindPlantedBugs(t *testing.T) {
 		"the rename comes before the sync":        {lateSync: true},
 		"a compacted segment is not copied again": {noRecopy: true},
 	} {
-		err := crashMove(func(disk storage.FS) storage.FS {
-			return &plantedFS{FS: disk, lateSync: bug.lateSync, noRecopy: bug.noRecopy}
+		err := crashMove(func(fsys disk.FS) disk.FS {
+			return &plantedFS{FS: fsys, lateSync: bug.lateSync, noRecopy: bug.noRecopy}
 		})
 		if err == nil || !strings.Contains(err.Error(), "log in more") {
 			t.Errorf("%s: problem = %v, want one with the copy", name, err)
@@ -263,7 +264,7 @@ func TestCrashesOfMoveFindPlantedBugs(t *testing.T) {
 }
 
 // beginMove begins to move a log with eighty records to the directory "more".
-func beginMove(t *testing.T, fsys storage.FS) (*keyedSession, *storage.Dir, *storage.Move) {
+func beginMove(t *testing.T, fsys disk.FS) (*keyedSession, *storage.Dir, *storage.Move) {
 	t.Helper()
 	s := openWithEightyRecords(t, fsys, new(keyed))
 	to, err := storage.OpenDir(fsys, "more", dirConfig("boot-1"), nopLogger())
@@ -332,7 +333,7 @@ func TestLogsWithLongestNamesMoveAndAreSetAside(t *testing.T) {
 	var dirs [2]*storage.Dir
 	for i := range dirs {
 		var err error
-		if dirs[i], err = storage.OpenDir(storage.OSFS{}, t.TempDir(), dirConfig("boot-1"), nopLogger()); err != nil {
+		if dirs[i], err = storage.OpenDir(disk.OSFS{}, t.TempDir(), dirConfig("boot-1"), nopLogger()); err != nil {
 			t.Fatal(err)
 		}
 		defer dirs[i].Close()

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -52,7 +53,7 @@ func (d *Dir) HeldLogs() (held []HeldLog, err error) {
 		}
 		h := HeldLog{Dir: d, Ref: LogRef{Topic: name.topic, Partition: name.partition}, Moved: moved, name: entry.Name()}
 		var idErr error
-		if h.Ref.ID, idErr = loadTopicID(d.fsys, h.path()); moved || !isMissing(idErr) {
+		if h.Ref.ID, idErr = loadTopicID(d.fsys, h.path()); moved || !disk.IsMissing(idErr) {
 			held = append(held, h)
 			continue
 		}
@@ -78,7 +79,7 @@ func (d *Dir) expectRecords(name partitionName) {
 // holds returns whether the directory has a held log of a partition.
 func (d *Dir) holds(name partitionName) (bool, error) {
 	for _, path := range []string{heldName(name, movedDirMark), filepath.Join(heldName(name, futureDirMark), topicFile)} {
-		if _, err := d.fsys.Stat(filepath.Join(d.path, path)); !isMissing(err) {
+		if _, err := d.fsys.Stat(filepath.Join(d.path, path)); !disk.IsMissing(err) {
 			return err == nil, err
 		}
 	}
@@ -99,7 +100,7 @@ func (h HeldLog) PeekEnd() (wire.EpochEnd, error) { return h.Dir.peekEnd(h.path(
 
 // MarkShort is like Dir.MarkShort, but the marker is durable.
 func (h HeldLog) MarkShort(end wire.Offset) error {
-	return writeFileAtomically(h.Dir.fsys, filepath.Join(h.path(), lossMarkerFile), encodeLossMarker(end), durably)
+	return writeFileAtomically(h.Dir.fsys, filepath.Join(h.path(), lossMarkerFile), encodeLossMarker(end), disk.Durably)
 }
 
 // Revive durably gives the log the name of its partition, so that OpenLog finds it.
@@ -121,7 +122,7 @@ func (h HeldLog) Revive() error {
 // Discard deletes the log, if it exists. The keeper removes the files later.
 func (h HeldLog) Discard() error {
 	d := h.Dir
-	if _, err := d.fsys.Stat(h.path()); isMissing(err) {
+	if _, err := d.fsys.Stat(h.path()); disk.IsMissing(err) {
 		return nil
 	}
 	name := uniqueName(h.name, deletedDirMark)
@@ -129,7 +130,7 @@ func (h HeldLog) Discard() error {
 	switch {
 	case err == nil:
 		d.keeper.remove(nil, filepath.Join(d.path, name))
-	case IsFull(err): // the disk has no room for the new name
+	case disk.IsFull(err): // the disk has no room for the new name
 		err = h.removeInPlace()
 	}
 	if err == nil {
@@ -141,7 +142,7 @@ func (h HeldLog) Discard() error {
 // removeInPlace removes the files of the log. It begins with partition.metadata, so that a copy no longer counts as complete.
 func (h HeldLog) removeInPlace() error {
 	fsys := h.Dir.fsys
-	if err := fsys.Remove(filepath.Join(h.path(), topicFile)); err != nil && !isMissing(err) {
+	if err := fsys.Remove(filepath.Join(h.path(), topicFile)); err != nil && !disk.IsMissing(err) {
 		return err
 	}
 	if err := fsys.SyncDir(h.path()); err != nil {
@@ -162,7 +163,7 @@ func (h HeldLog) MarkStray() error {
 // forget removes the partition from the checkpoints, unless the directory has another log of it.
 func (h HeldLog) forget() {
 	d := h.Dir
-	if _, err := d.fsys.Stat(filepath.Join(d.path, h.Ref.String())); !isMissing(err) {
+	if _, err := d.fsys.Stat(filepath.Join(d.path, h.Ref.String())); !disk.IsMissing(err) {
 		return
 	}
 	d.mu.Lock()

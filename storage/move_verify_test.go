@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // decidedMove returns the two logs of a move that is decided.
@@ -24,20 +26,20 @@ func decidedMove(t *testing.T) (future, moved HeldLog) {
 func TestVerifyChecksLogsOfDecidedMove(t *testing.T) {
 	future, moved := decidedMove(t)
 	for _, h := range []HeldLog{future, moved} {
-		if found, err := Verify(OSFS{}, h.Dir.path); len(found) > 0 || err != nil {
+		if found, err := Verify(disk.OSFS{}, h.Dir.path); len(found) > 0 || err != nil {
 			t.Errorf("Verify of the intact %s found %v, %v; want no damage", h.name, found, err)
 		}
 		segment := filepath.Join(h.path(), offsetFile(0, logSuffix))
 		content, err := os.ReadFile(segment)
 		must(t, err)
 		content[len(content)-1] ^= 1
-		must(t, os.WriteFile(segment, content, filePerm))
-		if found, err := Verify(OSFS{}, h.Dir.path); err != nil || len(found) == 0 || !strings.Contains(found[0].File, h.name) {
+		must(t, os.WriteFile(segment, content, disk.FilePerm))
+		if found, err := Verify(disk.OSFS{}, h.Dir.path); err != nil || len(found) == 0 || !strings.Contains(found[0].File, h.name) {
 			t.Errorf("Verify of the damaged %s found %v, %v; want the damage", h.name, found, err)
 		}
 	}
 	must(t, os.Remove(filepath.Join(future.path(), topicFile)))
-	if found, err := Verify(OSFS{}, future.Dir.path); len(found) > 0 || err != nil {
+	if found, err := Verify(disk.OSFS{}, future.Dir.path); len(found) > 0 || err != nil {
 		t.Errorf("Verify of an incomplete copy found %v, %v; want no damage", found, err)
 	}
 }
@@ -47,7 +49,7 @@ func TestVerifyDoesNotMissLogThatMoveHasDeleted(t *testing.T) {
 	for _, h := range []HeldLog{future, moved} {
 		h.Dir.keeper.ticking.Lock() // the checkpoint still has the partition
 		must(t, h.Discard())
-		found, err := Verify(OSFS{}, h.Dir.path)
+		found, err := Verify(disk.OSFS{}, h.Dir.path)
 		h.Dir.keeper.ticking.Unlock()
 		if len(found) > 0 || err != nil {
 			t.Errorf("Verify after the deletion of %s found %v, %v; want no damage", h.name, found, err)

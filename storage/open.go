@@ -5,6 +5,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -89,7 +90,7 @@ func (d *Dir) ensurePartitionDir(l *Log) error {
 	id, err := loadTopicID(d.fsys, l.path)
 	if err != nil {
 		entries, listErr := d.fsys.ReadDir(l.path)
-		if listErr != nil && !isMissing(listErr) {
+		if listErr != nil && !disk.IsMissing(listErr) {
 			return listErr
 		}
 		if err := d.checkNotHeld(l.ref); err != nil {
@@ -168,7 +169,7 @@ func (d *Dir) openFiles(l *Log) error {
 	lowering := p.lowering // may also be from an earlier OpenLog or truncation that failed to write the checkpoints
 	d.mu.Unlock()
 	err := d.saveLowering(lowering)
-	if IsFull(err) {
+	if disk.IsFull(err) {
 		return nil // both the checkpoints and new records wait until there is room
 	}
 	return err

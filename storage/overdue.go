@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // OverdueAfter is the time after which an unfinished disk operation is overdue. A disk that hangs returns no error, and
@@ -33,7 +35,7 @@ func (d *Dir) Overdue() (Operation, bool) {
 }
 
 // FS returns the file system for other files in the directory, such as the metadata log. Overdue covers its operations.
-func (d *Dir) FS() FS { return d.fsys }
+func (d *Dir) FS() disk.FS { return d.fsys }
 
 // operations has the running operations of a directory. They are spread over several lists, so that goroutines rarely wait
 // for each other.

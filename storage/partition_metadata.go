@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -19,7 +20,7 @@ func (d *Dir) createPartitionDir(ref LogRef, path string) error {
 	if err := d.checkMounted(); err != nil {
 		return err
 	}
-	if err := d.fsys.MkdirAll(path, dirPerm); err != nil {
+	if err := d.fsys.MkdirAll(path, disk.DirPerm); err != nil {
 		return err
 	}
 	if err := saveTopicID(d.fsys, path, ref.ID); err != nil {
@@ -30,7 +31,7 @@ func (d *Dir) createPartitionDir(ref LogRef, path string) error {
 
 // checkMounted takes the directory offline if it has disappeared.
 func (d *Dir) checkMounted() error {
-	if _, err := d.fsys.Stat(filepath.Join(d.path, metaFile)); isMissing(err) {
+	if _, err := d.fsys.Stat(filepath.Join(d.path, metaFile)); disk.IsMissing(err) {
 		d.fail(fmt.Errorf("log directory %s has disappeared: %w", d.path, err))
 		return d.errOffline()
 	}
@@ -39,14 +40,14 @@ func (d *Dir) checkMounted() error {
 
 const topicFile = "partition.metadata"
 
-func saveTopicID(fsys FS, path string, id wire.TopicID) error {
+func saveTopicID(fsys disk.FS, path string, id wire.TopicID) error {
 	content := "version: 0\ntopic_id: " + id.String()
-	return writeFileAtomically(fsys, filepath.Join(path, topicFile), []byte(content), durably)
+	return writeFileAtomically(fsys, filepath.Join(path, topicFile), []byte(content), disk.Durably)
 }
 
 // loadTopicID returns the topic id of a partition's directory.
-func loadTopicID(fsys FS, path string) (wire.TopicID, error) {
-	content, err := readFile(fsys, filepath.Join(path, topicFile), 4096)
+func loadTopicID(fsys disk.FS, path string) (wire.TopicID, error) {
+	content, err := disk.ReadFile(fsys, filepath.Join(path, topicFile), 4096)
 	if err != nil {
 		return wire.TopicID{}, err
 	}
@@ -81,7 +82,7 @@ func parseTopicFile(content []byte) (id wire.TopicID, err error) {
 // name. Replication then fills a new log. For the only replica, it returns an error that says how to keep the log.
 func (l *Log) setAsideUnidentified(cause error) error {
 	switch {
-	case !isMissing(cause) && !errors.Is(cause, errTopicFile):
+	case !disk.IsMissing(cause) && !errors.Is(cause, errTopicFile):
 		return cause
 	case !l.config.Load().Salvage:
 		return fmt.Errorf(`%w: if the directory belongs to the present topic, run "printf 'version: 0\ntopic_id: %s' > %s", and restart the broker`,

@@ -1,5 +1,7 @@
 package storage
 
+import "github.com/troupe-mq/troupe/storage/disk"
+
 // A large segment gets its disk blocks ahead of the appends. Otherwise ext4 accounts for each block when it is written, which takes about
 // a quarter of the CPU time of a large write. The size of the file does not change, so readers and recovery see no difference.
 //
@@ -14,17 +16,10 @@ const (
 	plentyBytes = 1 << 30
 )
 
-// preallocator is a File that can allocate disk blocks without changing its size.
-type preallocator interface {
-	// Preallocate allocates the blocks from the position from to the position to. It does nothing if less than keepFree bytes would stay
-	// free on the volume. It reports no error, because a later write to these positions does not depend on it.
-	Preallocate(from, to, keepFree int64)
-}
-
 // preallocate allocates disk blocks for an append of n bytes, and for later appends. The parameter "size" is the present size of the file.
-func (l *Log) preallocate(cfg *LogConfig, f File, size, n int64) {
+func (l *Log) preallocate(cfg *LogConfig, f disk.File, size, n int64) {
 	if to := preallocationEnd(size, n, cfg.SegmentBytes); to > 0 {
-		if p, ok := f.(preallocator); ok {
+		if p, ok := f.(disk.Preallocator); ok {
 			p.Preallocate(size, to, l.dir.cfg.ReserveBytes+plentyBytes)
 		}
 	}

@@ -8,14 +8,16 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func TestPreallocationAddsBlocksButDoesNotChangeFileSize(t *testing.T) {
 	path := t.TempDir()
-	if _, free, err := (OSFS{}).Space(path); err != nil || free < 2*plentyBytes || FileSystemType(path) != "ext4" {
+	if _, free, err := (disk.OSFS{}).Space(path); err != nil || free < 2*plentyBytes || disk.FileSystemType(path) != "ext4" {
 		t.Skip("the temporary directory is not on ext4, or has little free space")
 	}
-	d, err := OpenDir(OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler))
+	d, err := OpenDir(disk.OSFS{}, path, testDirConfig(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,12 +39,12 @@ func TestPreallocationAddsBlocksButDoesNotChangeFileSize(t *testing.T) {
 
 func TestNoBlocksArePreallocatedIfFreeSpaceIsShort(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "segment")
-	f, err := OSFS{}.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+	f, err := disk.OSFS{}.OpenFile(name, os.O_RDWR|os.O_CREATE, disk.FilePerm)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.(preallocator).Preallocate(0, 1<<20, math.MaxInt64)
+	f.(disk.Preallocator).Preallocate(0, 1<<20, math.MaxInt64)
 	if _, allocated := sizeOnDisk(t, name); allocated >= 1<<20 {
 		t.Errorf("file has blocks for %d bytes, want none", allocated)
 	}

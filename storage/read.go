@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -295,7 +296,7 @@ func (l *Log) clientReadError(offset wire.Offset, err error) error {
 		return err
 	case l.truncating.Load():
 		return l.errTruncating()
-	case isMissing(err) && offset < l.StartOffset():
+	case disk.IsMissing(err) && offset < l.StartOffset():
 		// Retention removed the segment during the read.
 		return wire.Errorf(wire.OffsetOutOfRange, "offset %d of %s was just removed", offset, l.ref)
 	}

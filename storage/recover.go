@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -220,7 +221,7 @@ func rewrite(f *openFile, from, to int64) error {
 	defer windows.Put(window)
 	for at := from; at < to; at += scanWindow {
 		chunk := window[:min(scanWindow, to-at)]
-		if err := readFull(f, chunk, at); err != nil {
+		if err := disk.ReadFull(f, chunk, at); err != nil {
 			return err
 		}
 		if _, err := f.WriteAt(chunk, at); err != nil {

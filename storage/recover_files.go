@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -24,7 +25,7 @@ func (l *Log) list() error {
 	for _, entry := range entries {
 		name := entry.Name()
 		switch {
-		case hasAnySuffix(name, tmpSuffix, deletedSuffix, cleanedSuffix):
+		case hasAnySuffix(name, disk.TmpSuffix, deletedSuffix, cleanedSuffix):
 			if err := l.dir.fsys.Remove(filepath.Join(l.path, name)); err != nil {
 				return err
 			}
@@ -62,7 +63,7 @@ func (l *Log) list() error {
 	}
 	for _, names := range orphans {
 		for _, name := range names {
-			if err := l.dir.fsys.Remove(filepath.Join(l.path, name)); err != nil && !isMissing(err) {
+			if err := l.dir.fsys.Remove(filepath.Join(l.path, name)); err != nil && !disk.IsMissing(err) {
 				return err
 			}
 		}
@@ -98,7 +99,7 @@ func (l *Log) loadIndexesBelow(s *segment, end wire.Offset) (x indexes, last ind
 	if end <= s.base {
 		return x, indexEntry{}
 	}
-	err := l.checkFile(l.file(s.base, indexSuffix), func(f File, size int64) (ok bool, err error) {
+	err := l.checkFile(l.file(s.base, indexSuffix), func(f disk.File, size int64) (ok bool, err error) {
 		x.diskIndex, last, ok, err = checkIndex(f, size, s.size, limit)
 		return ok, err
 	})
@@ -106,7 +107,7 @@ func (l *Log) loadIndexesBelow(s *segment, end wire.Offset) (x indexes, last ind
 		err = l.loadTimes(s, &x, last.offset, int64(last.position)+1)
 	}
 	if err != nil || x.diskIndex == 0 {
-		if err != nil && !isMissing(err) {
+		if err != nil && !disk.IsMissing(err) {
 			l.dir.keeper.reindex(l, s)
 		}
 		return newIndexes(), indexEntry{}

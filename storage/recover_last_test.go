@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -62,9 +63,9 @@ func TestLastBatchAfterGapIsCopiedAgainAfterKill(t *testing.T) {
 // If a kill interrupts a write, the last batch is incomplete and was not acknowledged. Any other invalid batch may have been acknowledged.
 func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
 	batches := []entry{sizedBatch(0, 2), sizedBatch(2, 2)}
-	expect := func(disk *crashfs.FS, what string, lost bool) {
+	expect := func(fsys *crashfs.FS, what string, lost bool) {
 		t.Helper()
-		o, err := reopen(disk, nil)
+		o, err := reopen(fsys, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,13 +75,13 @@ func TestReplicaStaysCompleteAfterKillOnlyIfLastBatchIsCutShort(t *testing.T) {
 		_ = o.dir.Close()
 	}
 	for at := range sizedBatchBytes {
-		disk := copiedLog(t, batches, true)
-		edit(t, disk, segmentFiles(t, disk)[0], func(f storage.File) error { return f.Truncate(int64(sizedBatchBytes + at)) })
-		expect(disk, fmt.Sprintf("%d bytes of the last batch written", at), false)
+		fsys := copiedLog(t, batches, true)
+		edit(t, fsys, segmentFiles(t, fsys)[0], func(f disk.File) error { return f.Truncate(int64(sizedBatchBytes + at)) })
+		expect(fsys, fmt.Sprintf("%d bytes of the last batch written", at), false)
 		if at < record.LeaderEpochAt || at >= record.MagicAt {
-			disk = copiedLog(t, batches, true)
-			place{file: segmentFiles(t, disk)[0], position: sizedBatchBytes}.flip(t, disk, 8*at+at%8)
-			expect(disk, fmt.Sprintf("a bit of byte %d flipped", at), true)
+			fsys = copiedLog(t, batches, true)
+			place{file: segmentFiles(t, fsys)[0], position: sizedBatchBytes}.flip(t, fsys, 8*at+at%8)
+			expect(fsys, fmt.Sprintf("a bit of byte %d flipped", at), true)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"sort"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -90,7 +91,7 @@ func (l *Log) snapshotBelow(upTo wire.Offset) (wire.Offset, bool) {
 }
 
 func (l *Log) readSnapshot(offset wire.Offset) ([]wire.ProducerBatch, error) {
-	content, err := readFile(l.dir.fsys, l.file(offset, snapshotSuffix), maxSnapshotBytes)
+	content, err := disk.ReadFile(l.dir.fsys, l.file(offset, snapshotSuffix), maxSnapshotBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -71,7 +72,7 @@ func (k killed) open(t *testing.T, boot string) (*Log, string, error) {
 	var logged bytes.Buffer
 	cfg := testDirConfig()
 	cfg.BootID = boot
-	d, err := OpenDir(OSFS{}, k.path, cfg, slog.New(slog.NewTextHandler(&logged, nil)))
+	d, err := OpenDir(disk.OSFS{}, k.path, cfg, slog.New(slog.NewTextHandler(&logged, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

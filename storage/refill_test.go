@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -18,7 +19,7 @@ type reopenedLog struct {
 	damageCalls int // number of calls of LogConfig.Damaged
 }
 
-func reopen(fsys storage.FS, tune func(*storage.LogConfig)) (*reopenedLog, error) {
+func reopen(fsys disk.FS, tune func(*storage.LogConfig)) (*reopenedLog, error) {
 	o := &reopenedLog{}
 	var err error
 	if o.dir, err = storage.OpenDir(fsys, "data", dirConfig("boot-1"), nopLogger()); err != nil {
@@ -58,7 +59,7 @@ func damagedLog(t *testing.T) (w *trustedLog, damaged entry) {
 	return w, damaged
 }
 
-func asideFiles(t *testing.T, fsys storage.FS) (n int) {
+func asideFiles(t *testing.T, fsys disk.FS) (n int) {
 	t.Helper()
 	entries, err := fsys.ReadDir("data/orders-0")
 	if err != nil {
@@ -170,7 +171,7 @@ func TestLogIsNotDamagedAfterDeletionOfDamagedSegment(t *testing.T) {
 // An operator has restored the right bytes while the broker was stopped.
 func TestDamagedLogRepairedByOperatorIsKept(t *testing.T) {
 	w, damaged := damagedLog(t)
-	edit(t, w.disk, w.sealed[1], func(f storage.File) error { _, err := f.WriteAt(damaged.bytes, 0); return err })
+	edit(t, w.disk, w.sealed[1], func(f disk.File) error { _, err := f.WriteAt(damaged.bytes, 0); return err })
 	o, err := reopen(w.disk, refilling)
 	if err != nil {
 		t.Fatal(err)

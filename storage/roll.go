@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -100,7 +101,7 @@ func (l *Log) ageTimestamp(timestamp int64) int64 {
 // create creates the segment's file. The file is durable once the syncer has synced the directory.
 func (l *Log) create(s *segment) error {
 	name := l.file(s.base, logSuffix)
-	f, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm)
+	f, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, disk.FilePerm)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -35,7 +36,7 @@ func (l *Log) reportLoss(s *segment, position int64, end wire.Offset, reason err
 // saveLossMarker durably saves that the log has lost its records from the given offset on.
 func (l *Log) saveLossMarker(end wire.Offset) error {
 	l.lostDurable.Store(true)
-	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, lossMarkerFile), encodeLossMarker(end), durably)
+	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, lossMarkerFile), encodeLossMarker(end), disk.Durably)
 }
 
 func encodeLossMarker(end wire.Offset) []byte { return fmt.Appendf(nil, "version: 0\nend: %d\n", end) }
@@ -43,7 +44,7 @@ func encodeLossMarker(end wire.Offset) []byte { return fmt.Appendf(nil, "version
 // loadLossMarker checks whether an earlier recovery saved a loss marker.
 func (l *Log) loadLossMarker() error {
 	_, err := l.dir.fsys.Stat(filepath.Join(l.path, lossMarkerFile))
-	if isMissing(err) {
+	if disk.IsMissing(err) {
 		return nil
 	}
 	l.lostDurable.Store(err == nil)
@@ -127,7 +128,7 @@ func (l *Log) copyTail(s *segment, f *openFile, position int64, suffix string) e
 
 // copyRange durably copies the bytes between two positions of a file to a new file in the log's directory.
 func (l *Log) copyRange(f *openFile, position, end int64, name string) error {
-	to, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
+	to, err := l.dir.fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func (l *Log) copyRange(f *openFile, position, end int64, name string) error {
 	defer windows.Put(window)
 	for at := position; at < end && err == nil; at += scanWindow {
 		chunk := window[:min(scanWindow, end-at)]
-		if err = readFull(f, chunk, at); err == nil {
+		if err = disk.ReadFull(f, chunk, at); err == nil {
 			_, err = to.WriteAt(chunk, at-position)
 		} else if isDamage(&readError{err}) {
 			err = nil // the copy has zeros in place of an unreadable part, or is shorter if that part is the last one

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -20,11 +21,11 @@ import (
 type damage struct {
 	name string
 	// do changes the files so that the log is damaged. It returns the end of the intact part.
-	do func(t *testing.T, fsys storage.FS, segments []string) wire.Offset
+	do func(t *testing.T, fsys disk.FS, segments []string) wire.Offset
 }
 
 func damages() []damage {
-	remove := func(t *testing.T, fsys storage.FS, names ...string) {
+	remove := func(t *testing.T, fsys disk.FS, names ...string) {
 		t.Helper()
 		for _, name := range names {
 			if err := fsys.Remove(name); err != nil {
@@ -36,7 +37,7 @@ func damages() []damage {
 		}
 	}
 	return []damage{
-		{"a header is invalid", func(t *testing.T, fsys storage.FS, segments []string) wire.Offset {
+		{"a header is invalid", func(t *testing.T, fsys disk.FS, segments []string) wire.Offset {
 			name := segments[len(segments)-1]
 			var last record.Header
 			rest := readFile(t, fsys, name)
@@ -48,23 +49,23 @@ func damages() []damage {
 				}
 				last, rest = h, after
 			}
-			edit(t, fsys, name, func(f storage.File) error {
+			edit(t, fsys, name, func(f disk.File) error {
 				_, err := f.WriteAt([]byte{0xff}, size-int64(last.Size())+record.MagicAt)
 				return err
 			})
 			return last.BaseOffset
 		}},
-		{"the last segment is empty", func(t *testing.T, fsys storage.FS, segments []string) wire.Offset {
+		{"the last segment is empty", func(t *testing.T, fsys disk.FS, segments []string) wire.Offset {
 			name := segments[len(segments)-1]
-			edit(t, fsys, name, func(f storage.File) error { return f.Truncate(0) })
+			edit(t, fsys, name, func(f disk.File) error { return f.Truncate(0) })
 			return baseOfFile(t, name)
 		}},
-		{"the last segment is missing", func(t *testing.T, fsys storage.FS, segments []string) wire.Offset {
+		{"the last segment is missing", func(t *testing.T, fsys disk.FS, segments []string) wire.Offset {
 			name := segments[len(segments)-1]
 			remove(t, fsys, name)
 			return baseOfFile(t, name)
 		}},
-		{"all segments are missing", func(t *testing.T, fsys storage.FS, segments []string) wire.Offset {
+		{"all segments are missing", func(t *testing.T, fsys disk.FS, segments []string) wire.Offset {
 			remove(t, fsys, segments...)
 			return 0
 		}},
@@ -72,7 +73,7 @@ func damages() []damage {
 }
 
 // edit changes a file, durably.
-func edit(t *testing.T, fsys storage.FS, name string, fn func(f storage.File) error) {
+func edit(t *testing.T, fsys disk.FS, name string, fn func(f disk.File) error) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR, 0)
 	if err == nil {
@@ -84,7 +85,7 @@ func edit(t *testing.T, fsys storage.FS, name string, fn func(f storage.File) er
 }
 
 // durableLog writes and closes a log, and returns the files of its segments.
-func durableLog(t *testing.T, fsys storage.FS, h *history) (segments []string) {
+func durableLog(t *testing.T, fsys disk.FS, h *history) (segments []string) {
 	t.Helper()
 	s, err := openSession(fsys, "boot-1", h)
 	if err == nil {
@@ -118,7 +119,7 @@ func baseOfFile(t *testing.T, name string) (base wire.Offset) {
 
 // salvaged opens the log with LogConfig.Salvage, so that OpenLog truncates the log at the damage instead of returning an
 // error. The log must then have exactly the batches below the given offset.
-func salvaged(t *testing.T, fsys storage.FS, h *history, end wire.Offset) *session {
+func salvaged(t *testing.T, fsys disk.FS, h *history, end wire.Offset) *session {
 	t.Helper()
 	h = h.clone()
 	h.flushed, h.salvage = 0, true
@@ -191,7 +192,7 @@ func TestRecoverySetsAsideDamagedSegmentAndLaterOnes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	edit(t, fsys, segments[n-2], func(f storage.File) error { _, err := f.WriteAt([]byte{0xff, 0xff}, 100); return err })
+	edit(t, fsys, segments[n-2], func(f disk.File) error { _, err := f.WriteAt([]byte{0xff, 0xff}, 100); return err })
 	whole := map[string][]byte{}
 	for _, name := range segments[n-2:] {
 		whole[name+".0.damaged"] = readFile(t, fsys, name) // the 0 means that the file has the segment from position 0 on
@@ -255,7 +256,7 @@ func TestSalvageKeepsFilesOfEarlierDamageAtTheSamePosition(t *testing.T) {
 	}
 }
 
-func damagedFiles(t *testing.T, fsys storage.FS) map[string][]byte {
+func damagedFiles(t *testing.T, fsys disk.FS) map[string][]byte {
 	t.Helper()
 	entries, err := fsys.ReadDir("data/orders-0")
 	if err != nil {
@@ -270,7 +271,7 @@ func damagedFiles(t *testing.T, fsys storage.FS) map[string][]byte {
 	return files
 }
 
-func readFile(t *testing.T, fsys storage.FS, name string) []byte {
+func readFile(t *testing.T, fsys disk.FS, name string) []byte {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -14,7 +15,7 @@ import (
 // startInsideScript resets the log of a follower three times, each time to an offset inside a batch of the leader. The
 // first time, checkpoints are written before this batch arrives. The third time, the log is closed and opened again
 // before the batch arrives.
-func startInsideScript(fsys storage.FS, h *history) error {
+func startInsideScript(fsys disk.FS, h *history) error {
 	err := withSession(fsys, h, func(s *session) error {
 		return steps(
 			s.replicating(1, 6, 0, 1, 2), s.sync, s.tick,

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -95,7 +96,7 @@ func TestLogStartingInsideBatchEqualsLogWithMovedStart(t *testing.T) {
 		t.Fatalf("first segment, size and flushed offset = %d, %d, %d; want 100, %d, 220", begun.segments[0].base, begun.Size(), begun.FlushedOffset(), moved.Size())
 	}
 	d.keeper.tick()
-	if damage, err := Verify(OSFS{}, path); err != nil || len(damage) != 0 {
+	if damage, err := Verify(disk.OSFS{}, path); err != nil || len(damage) != 0 {
 		t.Fatalf("Verify found %v, %v; want no damage", damage, err)
 	}
 	if err := d.Close(); err != nil {

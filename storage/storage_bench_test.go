@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -26,7 +27,7 @@ func benchLog(b *testing.B, synced func(Synced)) *Log {
 	if synced == nil {
 		cfg.CheckpointInterval = time.Hour // no syncs in the background, since the benchmark does not measure the disk
 	}
-	d, err := OpenDir(OSFS{}, b.TempDir(), cfg, slog.New(slog.DiscardHandler))
+	d, err := OpenDir(disk.OSFS{}, b.TempDir(), cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		b.Fatal(err)
 	}

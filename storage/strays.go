@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -42,16 +43,16 @@ func (d *Dir) peekEnd(path string) (wire.EpochEnd, error) {
 
 // peekSegment returns where the readable batches of a segment end, and the error that has ended the reading.
 func (d *Dir) peekSegment(path string, base wire.Offset) (wire.EpochEnd, error) {
-	f, size, err := openFileToRead(d.fsys, filepath.Join(path, offsetFile(base, logSuffix)))
+	f, size, err := disk.OpenToRead(d.fsys, filepath.Join(path, offsetFile(base, logSuffix)))
 	if err != nil {
 		return wire.EpochEnd{LeaderEpoch: wire.NoEpoch}, err
 	}
 	defer func() { _ = f.Close() }()
 	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
-	if index, indexSize, err := openFileToRead(d.fsys, filepath.Join(path, offsetFile(base, indexSuffix))); err == nil {
+	if index, indexSize, err := disk.OpenToRead(d.fsys, filepath.Join(path, offsetFile(base, indexSuffix))); err == nil {
 		var last [indexEntryBytes]byte
-		if indexSize >= indexEntryBytes && readFull(index, last[:], indexSize-indexEntryBytes) == nil {
+		if indexSize >= indexEntryBytes && disk.ReadFull(index, last[:], indexSize-indexEntryBytes) == nil {
 			_ = w.skipToEntry(parseIndexEntry(last[:])) // with a wrong entry, the walker begins at the first batch
 		}
 		_ = index.Close()
@@ -70,12 +71,12 @@ func (d *Dir) RecoveryPointOf(ref LogRef) wire.Offset { return d.earlierRecovery
 // MarkShort marks a log that is not open as a copy that may lack its records from an offset on: see Log.LostDurable. The
 // marker is not synced, since the caller may have to mark thousands of logs, and opens them next.
 func (d *Dir) MarkShort(ref LogRef, end wire.Offset) error {
-	return writeFileAtomically(d.fsys, filepath.Join(d.path, ref.String(), lossMarkerFile), encodeLossMarker(end), notDurably)
+	return writeFileAtomically(d.fsys, filepath.Join(d.path, ref.String(), lossMarkerFile), encodeLossMarker(end), disk.NotDurably)
 }
 
 // FindStrays returns the directories of the logs that were set aside in a log directory, with their sizes. It needs no
 // lock on the log directory. The result lacks what FindStrays cannot read.
-func FindStrays(fsys FS, path string) []wire.Stray {
+func FindStrays(fsys disk.FS, path string) []wire.Stray {
 	return findStrays(fsys, path, math.MaxInt)
 }
 
@@ -85,7 +86,7 @@ const maxReportedStrays = 200
 // Strays is like FindStrays for this directory, but returns only the first 200 directories.
 func (d *Dir) Strays() []wire.Stray { return findStrays(d.fsys, d.path, maxReportedStrays) }
 
-func findStrays(fsys FS, path string, limit int) (strays []wire.Stray) {
+func findStrays(fsys disk.FS, path string, limit int) (strays []wire.Stray) {
 	entries, _ := fsys.ReadDir(path)
 	for _, entry := range entries {
 		if !entry.IsDir() || !strings.HasSuffix(entry.Name(), strayDirMark) || len(strays) == limit {

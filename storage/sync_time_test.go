@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func TestDiskIsSlowIfMeanSyncTimeIsLong(t *testing.T) {
@@ -37,7 +39,7 @@ func TestDiskIsSlowIfMeanSyncTimeIsLong(t *testing.T) {
 }
 
 func TestOfflineDirectoryIsNotSlow(t *testing.T) {
-	d, err := OpenDir(OSFS{}, t.TempDir(), testDirConfig(), slog.New(slog.DiscardHandler))
+	d, err := OpenDir(disk.OSFS{}, t.TempDir(), testDirConfig(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

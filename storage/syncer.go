@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -27,7 +28,7 @@ import (
 // anything. So the directory goes offline, and every waiting log gets the error.
 type syncer struct {
 	dir    *Dir
-	volume Volume // nil if the volume cannot be synced as a whole
+	volume disk.Volume // nil if the volume cannot be synced as a whole
 
 	mu      sync.Mutex
 	queue   []*Log
@@ -70,7 +71,7 @@ const (
 
 func newSyncer(d *Dir) *syncer {
 	s := &syncer{dir: d, wake: make(chan struct{}, 1), done: make(chan struct{})}
-	if v, ok := d.fsys.(volumeFS); ok {
+	if v, ok := d.fsys.(disk.VolumeFS); ok {
 		volume, err := v.OpenVolume(d.path)
 		if err == nil {
 			s.volume = volume
@@ -271,7 +272,7 @@ func (f *syncFile) sync() error {
 
 func (s *syncer) syncDir(l *Log) error {
 	// If the log was deleted, a missing directory is not an error.
-	if err := s.dir.fsys.SyncDir(l.path); err != nil && (!l.closed.Load() || !isMissing(err)) {
+	if err := s.dir.fsys.SyncDir(l.path); err != nil && (!l.closed.Load() || !disk.IsMissing(err)) {
 		return l.wrap("sync the directory of", l.EndOffset(), err)
 	}
 	return nil

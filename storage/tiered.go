@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -170,7 +171,7 @@ func (t *truncation) planProducers() error {
 	if t.producers == "" {
 		return nil
 	}
-	return writeFileAtomically(t.log.dir.fsys, t.producersFile()+tmpSuffix, []byte(t.producers), durably)
+	return writeFileAtomically(t.log.dir.fsys, t.producersFile()+disk.TmpSuffix, []byte(t.producers), disk.Durably)
 }
 
 // installProducers durably gives that file its name, once the old snapshots are gone.
@@ -179,7 +180,7 @@ func (t *truncation) installProducers() error {
 	if t.producers == "" {
 		return nil
 	}
-	if err := l.dir.fsys.Rename(t.producersFile()+tmpSuffix, t.producersFile()); err != nil {
+	if err := l.dir.fsys.Rename(t.producersFile()+disk.TmpSuffix, t.producersFile()); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -36,7 +37,7 @@ type transactedSession struct {
 	recovered bool // the list of producers is complete
 }
 
-func openTransacted(fsys storage.FS, boot string, k *transacted) (*transactedSession, error) {
+func openTransacted(fsys disk.FS, boot string, k *transacted) (*transactedSession, error) {
 	s := &transactedSession{k: k, synced: make(chan storage.Synced, 1000), truncated: make(chan storage.Truncated, 1)}
 	cfg := dirConfig(boot)
 	cfg.Cleaning.Interval = 0 // the tests start each compaction themselves
@@ -273,7 +274,7 @@ func (s *transactedSession) readCommitted(from, upTo wire.Offset) ([]transactedR
 
 // transactionScript writes transactions that span several segments. Compactions remove records and markers of these transactions, and a
 // truncation removes a marker. The script also has a clean restart.
-func transactionScript(fsys storage.FS, k *transacted) error {
+func transactionScript(fsys disk.FS, k *transacted) error {
 	s, err := openTransacted(fsys, "boot-1", k)
 	if err != nil {
 		return err
@@ -293,7 +294,7 @@ func transactionScript(fsys storage.FS, k *transacted) error {
 	return errors.Join(err, s.dir.Close())
 }
 
-func (k *transacted) check(t *testing.T, fsys storage.FS, boot string) {
+func (k *transacted) check(t *testing.T, fsys disk.FS, boot string) {
 	t.Helper()
 	s, err := openTransacted(fsys, boot, k)
 	if err != nil {
@@ -310,7 +311,7 @@ func (k *transacted) check(t *testing.T, fsys storage.FS, boot string) {
 		t.Error(k.wrong)
 	}
 	damage, err := storage.Verify(fsys, "data")
-	damage = slices.DeleteFunc(damage, func(d storage.Damage) bool { return strings.HasSuffix(d.File, ".snapshot") }) // a power cut may leave incomplete snapshots
+	damage = slices.DeleteFunc(damage, func(d disk.Damage) bool { return strings.HasSuffix(d.File, ".snapshot") }) // a power cut may leave incomplete snapshots
 	if err != nil || len(damage) > 0 {
 		t.Errorf("Verify found %v, %v; want no damage", damage, err)
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"os"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -124,7 +125,7 @@ func (t *truncation) plan() error {
 	if err := t.planProducers(); err != nil {
 		return err
 	}
-	f, err := l.dir.fsys.OpenFile(t.firstFile()+tmpSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
+	f, err := l.dir.fsys.OpenFile(t.firstFile()+disk.TmpSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}

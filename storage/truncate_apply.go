@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -172,7 +173,7 @@ func (t *truncation) removeFiles() error {
 		err = t.installProducers()
 	}
 	if err == nil {
-		err = l.dir.fsys.Rename(t.firstFile()+tmpSuffix, t.firstFile())
+		err = l.dir.fsys.Rename(t.firstFile()+disk.TmpSuffix, t.firstFile())
 	}
 	if err == nil {
 		err = l.dir.fsys.SyncDir(l.path)
@@ -188,7 +189,7 @@ func (t *truncation) removeFiles() error {
 // removeFiles durably removes files in the log's directory.
 func (l *Log) removeFiles(names []string) error {
 	for _, name := range names {
-		if err := l.dir.fsys.Remove(filepath.Join(l.path, name)); err != nil && !isMissing(err) {
+		if err := l.dir.fsys.Remove(filepath.Join(l.path, name)); err != nil && !disk.IsMissing(err) {
 			return err
 		}
 	}

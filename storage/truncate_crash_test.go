@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -106,7 +106,7 @@ func (s *session) truncating(to wire.Offset, reset bool) func() error {
 
 // followerScript uses the log of a follower. The leader changes several times, and the follower truncates its log each
 // time, because the log of the new leader is different.
-func followerScript(fsys storage.FS, h *history) error {
+func followerScript(fsys disk.FS, h *history) error {
 	err := withSession(fsys, h, func(s *session) error {
 		watermark := func(hw wire.Offset) func() error {
 			return func() error { s.log.SetHighWatermark(hw); return s.tick() }
@@ -169,7 +169,7 @@ func TestSecondPowerCutDuringTruncationLeavesPrefixOfLog(t *testing.T) {
 	t.Parallel()
 	for left := range stoppedAtEach(t, followerScript, 4) {
 		for seed := range uint64(3) {
-			left.powerCutTwice(t, seed, 40, func(fsys storage.FS, h *history) {
+			left.powerCutTwice(t, seed, 40, func(fsys disk.FS, h *history) {
 				if s, err := openSession(fsys, "boot-2", h); err == nil {
 					h.accept(s.log)
 					_ = steps(

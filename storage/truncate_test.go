@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -65,7 +66,7 @@ func TestTruncationRemovesBatchesFromOffsetOn(t *testing.T) {
 			if err := d.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if found, err := Verify(OSFS{}, path); err != nil || len(found) > 0 {
+			if found, err := Verify(disk.OSFS{}, path); err != nil || len(found) > 0 {
 				t.Fatalf("Verify found %v, %v; want no damage", found, err)
 			}
 			expectLog(t, openLog(t, openDir(t, path), testLogConfig()), want)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
@@ -19,7 +20,7 @@ import (
 const diskLatency = 20 * time.Millisecond
 
 // slowRemovals needs diskLatency to remove each file of a deleted log.
-type slowRemovals struct{ storage.FS }
+type slowRemovals struct{ disk.FS }
 
 func (f slowRemovals) Remove(name string) error {
 	err := f.FS.Remove(name)
@@ -43,7 +44,7 @@ type followerLog struct {
 }
 
 // openFollowerLogs opens a directory with n logs.
-func openFollowerLogs(t *testing.T, fsys storage.FS, n int) []followerLog {
+func openFollowerLogs(t *testing.T, fsys disk.FS, n int) []followerLog {
 	t.Helper()
 	dirCfg := dirConfig("boot")
 	dirCfg.CheckpointInterval, dirCfg.Now = time.Second, time.Now

@@ -7,27 +7,10 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
-
-// Damage describes invalid data in a file of a log.
-type Damage struct {
-	File     string
-	Position int64
-	Offset   wire.Offset // first affected offset, or wire.NoOffset
-	What     string
-	// Tail is set if the damage is at the end of the last segment. It may then be an unfinished write of a broker that
-	// is running or has died. Recovery truncates such a write if it lies above the recovery point.
-	Tail bool
-}
-
-func (d Damage) String() string {
-	if d.Offset == wire.NoOffset {
-		return fmt.Sprintf("%s: position %d: %s", d.File, d.Position, d.What)
-	}
-	return fmt.Sprintf("%s: position %d, offset %d: %s", d.File, d.Position, d.Offset, d.What)
-}
 
 // maxDamage is the largest number of damaged places that Verify returns.
 const maxDamage = 10_000
@@ -37,7 +20,7 @@ const maxDamage = 10_000
 // batches and segments, their leader epochs, the snapshots and the checkpoints, and whether a partition's directory or its
 // oldest segments are missing. Verify writes nothing, and may run while a broker uses the directory. It returns an error if
 // a file cannot be read at all.
-func Verify(fsys FS, path string) ([]Damage, error) {
+func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
 	v := verifier{fsys: fsys}
 	var names []string
 	if err := eachLogFile(fsys, path, func(name string) error { names = append(names, name); return nil }); err != nil {
@@ -53,7 +36,7 @@ func Verify(fsys FS, path string) ([]Damage, error) {
 			err = v.file(name, last)
 		}
 		switch {
-		case isMissing(err): // a broker has removed the file, or merged it into the previous segment
+		case disk.IsMissing(err): // a broker has removed the file, or merged it into the previous segment
 			v.whole = false
 		case err != nil:
 			return v.found, fmt.Errorf("verify %s: %w", name, err)
@@ -77,8 +60,8 @@ func isLastSegment(names []string) bool {
 }
 
 type verifier struct {
-	fsys  FS
-	found []Damage
+	fsys  disk.FS
+	found []disk.Damage
 
 	dir   string      // directory of the segment that was verified last
 	end   wire.Offset // end of that segment, exclusive
@@ -91,7 +74,7 @@ type verifier struct {
 	openBefore openTransactions // transactions that were open at the beginning of that segment
 }
 
-func (v *verifier) report(d Damage) {
+func (v *verifier) report(d disk.Damage) {
 	if len(v.found) < maxDamage {
 		v.found = append(v.found, d)
 	}
@@ -106,16 +89,16 @@ func (v *verifier) file(name string, last bool) error {
 	case appendedFile:
 		return nil // the file is never synced, so its end may be invalid
 	default:
-		content, err := readFile(v.fsys, name, maxCheckpointBytes)
+		content, err := disk.ReadFile(v.fsys, name, maxCheckpointBytes)
 		if err != nil {
 			return err
 		}
 		if damage := checkSmall(kind, content); damage != nil {
-			v.report(Damage{File: name, Offset: wire.NoOffset, What: damage.Error()})
+			v.report(disk.Damage{File: name, Offset: wire.NoOffset, What: damage.Error()})
 		}
 		return nil
 	}
-	f, size, err := openFileToRead(v.fsys, name)
+	f, size, err := disk.OpenToRead(v.fsys, name)
 	if err != nil {
 		return err
 	}
@@ -133,16 +116,16 @@ func (v *verifier) file(name string, last bool) error {
 }
 
 // segment verifies all batches of a segment. After an invalid batch it continues with the next valid one.
-func (v *verifier) segment(f File, name string, size int64, last bool) error {
+func (v *verifier) segment(f disk.File, name string, size int64, last bool) error {
 	base := baseOf(name)
 	switch dir := filepath.Dir(name); {
 	case dir != v.dir:
 		v.open = openTransactions{}
 		v.loadEpochs(dir)
 	case base < v.end:
-		v.report(Damage{File: name, Offset: base, What: fmt.Sprintf("the segment begins below %d, the end of the segment before it", v.end)})
+		v.report(disk.Damage{File: name, Offset: base, What: fmt.Sprintf("the segment begins below %d, the end of the segment before it", v.end)})
 	case base > v.end && v.whole:
-		v.report(Damage{File: name, Offset: v.end, What: "the last batches of the segment before this one are missing, from this offset on"})
+		v.report(disk.Damage{File: name, Offset: v.end, What: "the last batches of the segment before this one are missing, from this offset on"})
 	}
 	v.whole, v.openBefore = true, v.open.clone()
 	w := newWalker(f, base, size, scanWindow)
@@ -165,7 +148,7 @@ func (v *verifier) segment(f File, name string, size int64, last bool) error {
 			if findErr != nil {
 				return findErr
 			}
-			v.report(Damage{File: name, Position: w.pos, Offset: max(w.next, base), What: inWords(err), Tail: !found && last})
+			v.report(disk.Damage{File: name, Position: w.pos, Offset: max(w.next, base), What: inWords(err), Tail: !found && last})
 			v.whole = v.whole && found
 			if !found {
 				break
@@ -176,7 +159,7 @@ func (v *verifier) segment(f File, name string, size int64, last bool) error {
 		if v.hasWrongEpoch(&h) {
 			v.loadEpochs(filepath.Dir(name)) // a broker may have truncated the log, and appended batches with other epochs
 			if v.hasWrongEpoch(&h) {
-				v.report(Damage{File: name, Position: w.pos, Offset: h.BaseOffset, What: fmt.Sprintf(
+				v.report(disk.Damage{File: name, Position: w.pos, Offset: h.BaseOffset, What: fmt.Sprintf(
 					"the batch has leader epoch %d, but %s has %d for its offset", h.LeaderEpoch, epochFile, epochAt(v.epochs, h.LastOffset()))})
 			}
 		}
@@ -204,7 +187,7 @@ func (v *verifier) loadEpochs(dir string) {
 	if err != nil {
 		return
 	}
-	content, err := readFile(v.fsys, filepath.Join(filepath.Dir(dir), recoveryPointFile), maxCheckpointBytes)
+	content, err := disk.ReadFile(v.fsys, filepath.Join(filepath.Dir(dir), recoveryPointFile), maxCheckpointBytes)
 	if err != nil {
 		return
 	}
@@ -222,11 +205,11 @@ func (v *verifier) hasWrongEpoch(h *record.Header) bool {
 }
 
 // openSegment opens the segment of an index file.
-func (v *verifier) openSegment(name string) (File, int64, error) {
-	return openFileToRead(v.fsys, filepath.Join(filepath.Dir(name), offsetFile(baseOf(name), logSuffix)))
+func (v *verifier) openSegment(name string) (disk.File, int64, error) {
+	return disk.OpenToRead(v.fsys, filepath.Join(filepath.Dir(name), offsetFile(baseOf(name), logSuffix)))
 }
 
-func (v *verifier) index(f File, name string, size int64) error {
+func (v *verifier) index(f disk.File, name string, size int64) error {
 	log, logSize, err := v.openSegment(name)
 	if err != nil {
 		return err
@@ -234,7 +217,7 @@ func (v *verifier) index(f File, name string, size int64) error {
 	defer func() { _ = log.Close() }()
 	base := baseOf(name)
 	if _, _, ok, err := checkIndex(f, size, logSize, math.MaxUint32); err != nil || !ok {
-		v.report(Damage{File: name, Offset: base, What: "the entries are out of order, or point outside the segment"})
+		v.report(disk.Damage{File: name, Offset: base, What: "the entries are out of order, or point outside the segment"})
 		return err
 	}
 	at := int64(0)
@@ -245,14 +228,14 @@ func (v *verifier) index(f File, name string, size int64) error {
 		h, err := w.parse()
 		w.close()
 		if err != nil || h.LastOffset() != base+wire.Offset(e.offset) {
-			v.report(Damage{File: name, Position: at, Offset: base + wire.Offset(e.offset), What: errIndex.Error()})
+			v.report(disk.Damage{File: name, Position: at, Offset: base + wire.Offset(e.offset), What: errIndex.Error()})
 		}
 		at += indexEntryBytes
 		return true
 	})
 }
 
-func (v *verifier) times(f File, name string, size int64) error {
+func (v *verifier) times(f disk.File, name string, size int64) error {
 	log, logSize, err := v.openSegment(name)
 	if err != nil {
 		return err
@@ -260,7 +243,7 @@ func (v *verifier) times(f File, name string, size int64) error {
 	defer func() { _ = log.Close() }()
 	base := baseOf(name)
 	if _, _, ok, err := checkTimes(f, size, math.MaxUint32); err != nil || !ok {
-		v.report(Damage{File: name, Offset: base, What: "the entries are out of order"})
+		v.report(disk.Damage{File: name, Offset: base, What: "the entries are out of order"})
 		return err
 	}
 	// Timestamps and offsets both ascend, so one pass finds the batches of all entries.
@@ -271,7 +254,7 @@ func (v *verifier) times(f File, name string, size int64) error {
 		e := parseTimeEntry(b)
 		h, err := w.seek(base + wire.Offset(e.offset))
 		if err != nil || h.LastOffset() != base+wire.Offset(e.offset) || h.MaxTimestamp != e.timestamp {
-			v.report(Damage{File: name, Position: at, Offset: base + wire.Offset(e.offset), What: "the entry does not match the timestamp of its batch"})
+			v.report(disk.Damage{File: name, Position: at, Offset: base + wire.Offset(e.offset), What: "the entry does not match the timestamp of its batch"})
 		}
 		at += timeEntryBytes
 		return len(v.found) < maxDamage
@@ -281,9 +264,9 @@ func (v *verifier) times(f File, name string, size int64) error {
 // aborted compares an index of aborted transactions with the markers in its segment. It checks only the markers and
 // entries below the offset of the newest producer snapshot. Later entries may be missing in the file: the broker keeps
 // them in memory until the next snapshot, and recovery finds these transactions in the batches.
-func (v *verifier) aborted(f File, name string, size int64) error {
+func (v *verifier) aborted(f disk.File, name string, size int64) error {
 	if size%abortedEntryBytes != 0 {
-		v.report(Damage{File: name, Position: size / abortedEntryBytes * abortedEntryBytes, Offset: wire.NoOffset, What: io.ErrUnexpectedEOF.Error()})
+		v.report(disk.Damage{File: name, Position: size / abortedEntryBytes * abortedEntryBytes, Offset: wire.NoOffset, What: io.ErrUnexpectedEOF.Error()})
 		return nil
 	}
 	upTo, err := v.newestSnapshot(filepath.Dir(name))
@@ -300,11 +283,11 @@ func (v *verifier) aborted(f File, name string, size int64) error {
 		want, found := expected[a.Marker]
 		switch {
 		case !ok:
-			v.report(Damage{File: name, Position: at, Offset: wire.NoOffset, What: errAborted.Error()})
+			v.report(disk.Damage{File: name, Position: at, Offset: wire.NoOffset, What: errAborted.Error()})
 		case a.Marker >= upTo:
 			return false
 		case !found || want.Producer != a.Producer:
-			v.report(Damage{File: name, Position: at, Offset: a.Marker, What: "the producer has no abort marker at the offset of the entry"})
+			v.report(disk.Damage{File: name, Position: at, Offset: a.Marker, What: "the producer has no abort marker at the offset of the entry"})
 		}
 		delete(expected, a.Marker)
 		at += abortedEntryBytes
@@ -312,7 +295,7 @@ func (v *verifier) aborted(f File, name string, size int64) error {
 	})
 	for marker, missing := range expected {
 		if missing.First != wire.NoOffset { // the aborted transaction has records in this log
-			v.report(Damage{File: name, Position: at, Offset: marker, What: "the index has no entry for the transaction that is aborted at this offset"})
+			v.report(disk.Damage{File: name, Position: at, Offset: marker, What: "the index has no entry for the transaction that is aborted at this offset"})
 		}
 	}
 	return err

@@ -6,16 +6,17 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // swappingFS is a disk on which a file disappears after it was listed, as during a compaction.
 type swappingFS struct {
-	OSFS
+	disk.OSFS
 	gone string
 }
 
-func (f swappingFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (f swappingFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if filepath.Base(name) == f.gone {
 		return nil, fs.ErrNotExist
 	}
@@ -24,7 +25,7 @@ func (f swappingFS) OpenFile(name string, flag int, perm fs.FileMode) (File, err
 
 func TestVerifyIgnoresSegmentCompactedMeanwhile(t *testing.T) {
 	path := t.TempDir()
-	k := openKeyedLog(t, path, OSFS{}, compactedConfig())
+	k := openKeyedLog(t, path, disk.OSFS{}, compactedConfig())
 	for range 60 {
 		k.put("a=1")
 	}
@@ -45,12 +46,12 @@ func TestVerifyIgnoresSegmentCompactedMeanwhile(t *testing.T) {
 
 // compactingFS is a disk on which a log is compacted as soon as a certain file has been opened.
 type compactingFS struct {
-	OSFS
+	disk.OSFS
 	when    string // name of the file
 	compact func() // compacts the log; nil after the compaction
 }
 
-func (f *compactingFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (f *compactingFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	file, err := f.OSFS.OpenFile(name, flag, perm)
 	if compact := f.compact; compact != nil && filepath.Base(name) == f.when {
 		f.compact = nil
@@ -62,7 +63,7 @@ func (f *compactingFS) OpenFile(name string, flag int, perm fs.FileMode) (File, 
 func TestVerifyComparesIndexAgainAfterCompaction(t *testing.T) {
 	for _, suffix := range []string{logSuffix, indexSuffix, timesSuffix} {
 		path := t.TempDir()
-		k := openKeyedLog(t, path, OSFS{}, compactedConfig())
+		k := openKeyedLog(t, path, disk.OSFS{}, compactedConfig())
 		for i := range 90 {
 			k.put(fmt.Sprintf("key-%d=1", i%17))
 		}

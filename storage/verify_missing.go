@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -19,7 +20,7 @@ func (v *verifier) missingFiles(path string) {
 	if len(first) == 0 {
 		return
 	}
-	second := make(map[Damage]bool)
+	second := make(map[disk.Damage]bool)
 	for _, d := range v.findMissing(path) {
 		second[d] = true
 	}
@@ -31,7 +32,7 @@ func (v *verifier) missingFiles(path string) {
 }
 
 // findMissing lists the files before it reads the checkpoints, because a broker writes the checkpoints before it removes files.
-func (v *verifier) findMissing(path string) (found []Damage) {
+func (v *verifier) findMissing(path string) (found []disk.Damage) {
 	root, dirs := path, make(map[string]bool)
 	entries, err := v.fsys.ReadDir(path)
 	if err != nil {
@@ -68,10 +69,10 @@ func (v *verifier) findMissing(path string) (found []Damage) {
 		return point == 0 || slices.ContainsFunc(names, func(dir string) bool { return dirs[dir] || wasRenamed(dir, renamed) })
 	})
 	for name, point := range points {
-		found = append(found, Damage{File: filepath.Join(root, name.String()), Offset: wire.NoOffset, What: fmt.Sprintf(
+		found = append(found, disk.Damage{File: filepath.Join(root, name.String()), Offset: wire.NoOffset, What: fmt.Sprintf(
 			"the partition's directory is missing, but %s has records up to offset %d", recoveryPointFile, point)})
 	}
-	slices.SortFunc(found, func(a, b Damage) int { return strings.Compare(a.File, b.File) })
+	slices.SortFunc(found, func(a, b disk.Damage) int { return strings.Compare(a.File, b.File) })
 	return found
 }
 
@@ -93,7 +94,7 @@ func (v *verifier) firstBase(dir string) wire.Offset {
 	base := wire.NoOffset
 	for _, entry := range entries {
 		switch name := entry.Name(); {
-		case strings.HasSuffix(name, logSuffix+tmpSuffix):
+		case strings.HasSuffix(name, logSuffix+disk.TmpSuffix):
 			return 0
 		case kindOf(name) == segmentFile && (base == wire.NoOffset || baseOf(name) < base):
 			base = baseOf(name)
@@ -103,25 +104,25 @@ func (v *verifier) firstBase(dir string) wire.Offset {
 }
 
 // missingStart compares the base offset of a partition's oldest segment with its log start and its recovery point.
-func (v *verifier) missingStart(dir string, base, start, point wire.Offset) (d Damage, short bool) {
+func (v *verifier) missingStart(dir string, base, start, point wire.Offset) (d disk.Damage, short bool) {
 	if base == wire.NoOffset {
-		return Damage{File: dir, Offset: start, What: errNoSegments.Error()}, point > 0
+		return disk.Damage{File: dir, Offset: start, What: errNoSegments.Error()}, point > 0
 	}
 	if base <= start {
-		return Damage{}, false
+		return disk.Damage{}, false
 	}
 	epochs, _, err := readEpochs(v.fsys, dir)
 	if len(epochs) > 0 {
 		start = max(start, epochs[0].StartOffset)
 	} else if _, gone := v.fsys.Stat(dir); point == 0 || err != nil && gone != nil {
-		return Damage{}, false
+		return disk.Damage{}, false
 	}
-	return Damage{File: dir, Offset: start, What: fmt.Sprintf("%v, from this offset up to %d", errStartMissing, base)}, start < base
+	return disk.Damage{File: dir, Offset: start, What: fmt.Sprintf("%v, from this offset up to %d", errStartMissing, base)}, start < base
 }
 
 // checkpoint returns the content of a checkpoint file, or nil if it cannot be read.
 func (v *verifier) checkpoint(dir, name string) offsetCheckpoint {
-	content, err := readFile(v.fsys, filepath.Join(dir, name), maxCheckpointBytes)
+	content, err := disk.ReadFile(v.fsys, filepath.Join(dir, name), maxCheckpointBytes)
 	if err != nil {
 		return nil
 	}

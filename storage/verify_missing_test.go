@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func TestVerifyReportsMissingFiles(t *testing.T) {
@@ -18,7 +20,7 @@ func TestVerifyReportsMissingFiles(t *testing.T) {
 		for _, name := range lose(segments) {
 			must(t, os.RemoveAll(name))
 		}
-		found, err := Verify(OSFS{}, path)
+		found, err := Verify(disk.OSFS{}, path)
 		if err != nil || len(found) != 1 || found[0].File != filepath.Dir(segments[0]) || !strings.Contains(found[0].What, want) {
 			t.Errorf("Verify found %v, %v; want only %q", found, err, want)
 		}
@@ -27,7 +29,7 @@ func TestVerifyReportsMissingFiles(t *testing.T) {
 
 // busyFS is a disk on which a broker does some work just before the n-th read of a directory or a file.
 type busyFS struct {
-	OSFS
+	disk.OSFS
 	reads int
 	work  func()
 }
@@ -43,7 +45,7 @@ func (f *busyFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	return f.OSFS.ReadDir(name)
 }
 
-func (f *busyFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (f *busyFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	f.count()
 	return f.OSFS.OpenFile(name, flag, perm)
 }

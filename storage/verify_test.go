@@ -12,6 +12,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -36,11 +37,11 @@ func closedDir(t *testing.T) (path string, batches [][]byte) {
 
 func TestVerifyAcceptsIntactDirectoryInUse(t *testing.T) {
 	path, _ := closedDir(t)
-	if found, err := Verify(OSFS{}, path); err != nil || len(found) > 0 {
+	if found, err := Verify(disk.OSFS{}, path); err != nil || len(found) > 0 {
 		t.Fatalf("Verify found %v, %v; want no damage", found, err)
 	}
 	fill(t, openLog(t, openDir(t, path), testLogConfig()), 20, 5)
-	if found, err := Verify(OSFS{}, path); err != nil || len(found) > 0 {
+	if found, err := Verify(disk.OSFS{}, path); err != nil || len(found) > 0 {
 		t.Fatalf("Verify found %v, %v; want no damage", found, err)
 	}
 }
@@ -78,8 +79,8 @@ func TestVerifyReportsFileAndOffsetOfDamage(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, at := range []string{path, names[0]} {
-				found, err := Verify(OSFS{}, at)
-				i := slices.IndexFunc(found, func(d Damage) bool {
+				found, err := Verify(disk.OSFS{}, at)
+				i := slices.IndexFunc(found, func(d disk.Damage) bool {
 					return d.File == names[0] && strings.Contains(d.What, test.what) && (test.offset == -2 || d.Offset == test.offset)
 				})
 				if err != nil || i < 0 || found[i].Tail && at == path {
@@ -95,7 +96,7 @@ func TestVerifyContinuesAfterDamageAndMarksTornTail(t *testing.T) {
 	k.change(t, 3, flip)
 	k.change(t, 9, flip)
 	k.change(t, 15, func(b []byte, at int) []byte { return b[:at+50] })
-	found, err := Verify(OSFS{}, filepath.Join(k.path, testRef().String()))
+	found, err := Verify(disk.OSFS{}, filepath.Join(k.path, testRef().String()))
 	if err != nil || len(found) != 3 || found[0].Offset != 6 || found[1].Offset != 18 || found[2].Offset != 30 {
 		t.Fatalf("Verify found %v, %v; want damage at offsets 6, 18 and 30", found, err)
 	}
@@ -109,7 +110,7 @@ func TestDumpReturnsAllItemsOfDirectory(t *testing.T) {
 	var log []byte
 	kinds := map[string]int{}
 	records := 0
-	err := Dump(OSFS{}, path, DumpOptions{Records: true}, func(d Dumped) error {
+	err := Dump(disk.OSFS{}, path, DumpOptions{Records: true}, func(d Dumped) error {
 		if d.Damage != nil || d.String() == "" {
 			t.Errorf("dumped item = %q with damage %v, want a text and no damage", d, d.Damage)
 		}
@@ -142,7 +143,7 @@ func TestDumpReturnsAllItemsOfDirectory(t *testing.T) {
 		t.Errorf("dumped items by kind = %v, want 50 batches, 10 index and 10 time entries, 3 producers, 3 append times and 15 texts, or more", kinds)
 	}
 	stop := errors.New("stop")
-	if err := Dump(OSFS{}, path, DumpOptions{}, func(Dumped) error { return stop }); !errors.Is(err, stop) {
+	if err := Dump(disk.OSFS{}, path, DumpOptions{}, func(Dumped) error { return stop }); !errors.Is(err, stop) {
 		t.Errorf("Dump returned %v, want the error of the callback", err)
 	}
 	for _, name := range []string{"missing", "notes.txt"} {
@@ -151,7 +152,7 @@ func TestDumpReturnsAllItemsOfDirectory(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := Dump(OSFS{}, filepath.Join(path, name), DumpOptions{}, func(Dumped) error { return nil }); err == nil {
+		if err := Dump(disk.OSFS{}, filepath.Join(path, name), DumpOptions{}, func(Dumped) error { return nil }); err == nil {
 			t.Errorf("Dump of %s returned nil, want an error", name)
 		}
 	}
@@ -162,7 +163,7 @@ func TestDumpStopsAtDamage(t *testing.T) {
 	file := k.change(t, 3, flip)
 	var last Dumped
 	n := 0
-	if err := Dump(OSFS{}, file, DumpOptions{}, func(d Dumped) error { last = d; n++; return nil }); err != nil {
+	if err := Dump(disk.OSFS{}, file, DumpOptions{}, func(d Dumped) error { last = d; n++; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if n != 4 || last.Damage == nil || last.Position != int64(3*len(k.batches[0])) || !strings.Contains(fmt.Sprint(last), "DAMAGED") {
@@ -226,8 +227,8 @@ func TestMissingEndOfSealedSegmentIsReportedAsDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	removeLastBatch()
-	found, err := Verify(OSFS{}, path)
-	if err != nil || !slices.ContainsFunc(found, func(d Damage) bool { return d.Offset == lost && strings.Contains(d.What, "missing") }) {
+	found, err := Verify(disk.OSFS{}, path)
+	if err != nil || !slices.ContainsFunc(found, func(d disk.Damage) bool { return d.Offset == lost && strings.Contains(d.What, "missing") }) {
 		t.Errorf("Verify found %v, %v; want missing batches at offset %d", found, err, lost)
 	}
 	d = openDir(t, path)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -24,7 +25,7 @@ func TestVerifyComparesAbortedTransactionsWithMarkers(t *testing.T) {
 	}
 	expect := func(want string) {
 		t.Helper()
-		damage, err := Verify(OSFS{}, l.path)
+		damage, err := Verify(disk.OSFS{}, l.path)
 		if err != nil || (len(damage) > 0) != (want != "") || len(damage) > 0 && !strings.Contains(damage[0].String(), want) {
 			t.Errorf("Verify found %v, %v; want damage with the text %q (empty: no damage)", damage, err, want)
 		}
@@ -61,7 +62,7 @@ func TestDumpShowsMarkersAndAbortedTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	var text strings.Builder
-	err := Dump(OSFS{}, filepath.Join(l.path, testRef().String()), DumpOptions{}, func(d Dumped) error {
+	err := Dump(disk.OSFS{}, filepath.Join(l.path, testRef().String()), DumpOptions{}, func(d Dumped) error {
 		text.WriteString(d.String() + "\n")
 		return nil
 	})

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // WAL stores the metadata log, which is a Raft log: its entries, its hard state (term, vote, commit index) and its
@@ -28,12 +30,12 @@ import (
 // After any disk error the WAL is broken, and each call returns that error. The WAL does not retry, because it cannot know
 // what a failed sync wrote, and a second sync may report success wrongly. Only one goroutine may use the WAL at a time.
 type WAL struct {
-	fsys FS
+	fsys disk.FS
 	dir  string
 	cfg  WALConfig
 
 	segments  []walSegment // oldest first, never empty
-	file      File         // last segment
+	file      disk.File    // last segment
 	size      int64
 	hardState []byte
 	snapshots []walSnapshotID // valid snapshots, oldest first
@@ -96,7 +98,7 @@ type walSegment struct {
 }
 
 // OpenWAL opens the WAL in a directory, or creates it if there is none.
-func OpenWAL(fsys FS, dir string, cfg WALConfig) (*WAL, WALState, error) {
+func OpenWAL(fsys disk.FS, dir string, cfg WALConfig) (*WAL, WALState, error) {
 	w := &WAL{fsys: fsys, dir: dir, cfg: cfg}
 	if err := w.makeDir(); err != nil {
 		return nil, WALState{}, fmt.Errorf("open metadata log: %w", err)

@@ -5,15 +5,17 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // CopyWAL copies the directory of a metadata log that no process uses. It copies each file as it is, damaged or not.
 // The copy appears only when it is complete and durable. If the target already exists, CopyWAL does nothing.
-func CopyWAL(fsys FS, from, to string) error {
-	if _, err := fsys.Stat(to); !isMissing(err) {
+func CopyWAL(fsys disk.FS, from, to string) error {
+	if _, err := fsys.Stat(to); !disk.IsMissing(err) {
 		return err
 	}
-	unfinished := to + tmpSuffix
+	unfinished := to + disk.TmpSuffix
 	if err := fsys.RemoveAll(unfinished); err != nil {
 		return err
 	}
@@ -42,8 +44,8 @@ func CopyWAL(fsys FS, from, to string) error {
 }
 
 // copyFile durably copies a file.
-func copyFile(fsys FS, from, to string) (err error) {
-	source, size, err := openFileToRead(fsys, from)
+func copyFile(fsys disk.FS, from, to string) (err error) {
+	source, size, err := disk.OpenToRead(fsys, from)
 	if err != nil {
 		return err
 	}

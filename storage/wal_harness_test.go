@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 const walDir = "/data/__cluster_metadata"
@@ -106,7 +107,7 @@ func walScript(rng *rand.Rand, calls int) []walCall {
 }
 
 // play makes the calls until one fails, and returns how many succeeded.
-func play(fsys storage.FS, script []walCall) (done int, err error) {
+func play(fsys disk.FS, script []walCall) (done int, err error) {
 	w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	if err != nil {
 		return 0, err
@@ -129,7 +130,7 @@ func modelAfter(script []walCall, done int) walModel {
 
 // expectEither opens the WAL after a crash. The parameter "successes" is the number of calls that succeeded before the
 // crash. For example, if it is 3, the WAL must have the state after call 3, or the state after the failed call 4.
-func expectEither(t *testing.T, fsys storage.FS, script []walCall, successes int) {
+func expectEither(t *testing.T, fsys disk.FS, script []walCall, successes int) {
 	t.Helper()
 	w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	if err != nil {
@@ -180,7 +181,7 @@ func expectStateAfterSecondPowerCut(t *testing.T, disk *crashfs.FS, rng *rand.Ra
 	}
 }
 
-func dumpDir(t *testing.T, fsys storage.FS) map[string][]byte {
+func dumpDir(t *testing.T, fsys disk.FS) map[string][]byte {
 	t.Helper()
 	entries, err := fsys.ReadDir(walDir)
 	if err != nil {
@@ -203,7 +204,7 @@ func dumpDir(t *testing.T, fsys storage.FS) map[string][]byte {
 	return files
 }
 
-func fill(t testing.TB, fsys storage.FS, name string, content []byte) {
+func fill(t testing.TB, fsys disk.FS, name string, content []byte) {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -215,7 +216,7 @@ func fill(t testing.TB, fsys storage.FS, name string, content []byte) {
 	_ = f.Close()
 }
 
-func openWAL(t *testing.T, fsys storage.FS) *storage.WAL {
+func openWAL(t *testing.T, fsys disk.FS) *storage.WAL {
 	t.Helper()
 	w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	must(t, err)
@@ -229,7 +230,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func expectDamage(t *testing.T, fsys storage.FS, file string) {
+func expectDamage(t *testing.T, fsys disk.FS, file string) {
 	t.Helper()
 	_, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	var damage *storage.WALDamage
@@ -238,7 +239,7 @@ func expectDamage(t *testing.T, fsys storage.FS, file string) {
 	}
 }
 
-func openState(t *testing.T, fsys storage.FS) storage.WALState {
+func openState(t *testing.T, fsys disk.FS) storage.WALState {
 	t.Helper()
 	w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
 	must(t, err)

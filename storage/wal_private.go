@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // The metadata log has the SCRAM keys of all Kafka users. So on the machine, only the user that runs the broker may read it.
@@ -15,15 +17,10 @@ const (
 	walDirPerm  fs.FileMode = 0o700
 )
 
-// permissionFS is an FS whose files have permissions.
-type permissionFS interface {
-	Chmod(name string, mode fs.FileMode) error
-}
-
 // restrict removes the permissions of other users from the metadata log, and from old metadata logs beside it. Earlier
 // versions created these files readable for all users.
 func (w *WAL) restrict() error {
-	fsys, ok := w.fsys.(permissionFS)
+	fsys, ok := w.fsys.(disk.PermissionFS)
 	if !ok {
 		return nil
 	}
@@ -49,7 +46,7 @@ func (w *WAL) restrict() error {
 	return err
 }
 
-func restrictEntry(fsys permissionFS, dir string, e fs.DirEntry) error {
+func restrictEntry(fsys disk.PermissionFS, dir string, e fs.DirEntry) error {
 	const others fs.FileMode = 0o077
 	info, err := e.Info()
 	if err != nil || info.Mode()&others == 0 {

@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // writeWAL opens the metadata log in dir, and appends a snapshot and an entry. It returns the state that OpenWAL found.
-func writeWAL(t *testing.T, fsys storage.FS, dir string) storage.WALState {
+func writeWAL(t *testing.T, fsys disk.FS, dir string) storage.WALState {
 	t.Helper()
 	w, state, err := storage.OpenWAL(fsys, dir, smallWAL)
 	if err != nil {
@@ -70,8 +71,8 @@ func TestOtherUsersCannotReadMetadataLog(t *testing.T) {
 			t.Errorf("%s: files = %v, want segments and snapshots", when, checked)
 		}
 	}
-	writeWAL(t, storage.OSFS{}, dir)
-	if err := storage.CopyWAL(storage.OSFS{}, dir, dir+"-before-recovery"); err != nil {
+	writeWAL(t, disk.OSFS{}, dir)
+	if err := storage.CopyWAL(disk.OSFS{}, dir, dir+"-before-recovery"); err != nil {
 		t.Fatal(err)
 	}
 	check("new log with a copy")
@@ -88,14 +89,14 @@ func TestOtherUsersCannotReadMetadataLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	if state := writeWAL(t, storage.OSFS{}, dir); state.Exposed != nil {
+	if state := writeWAL(t, disk.OSFS{}, dir); state.Exposed != nil {
 		t.Errorf("reason why other users can still read the log = %v, want none", state.Exposed)
 	}
 	check("log from an earlier version of Troupe")
 }
 
 // foreignFS has files that belong to another user.
-type foreignFS struct{ storage.OSFS }
+type foreignFS struct{ disk.OSFS }
 
 func (foreignFS) Chmod(name string, _ fs.FileMode) error {
 	return &fs.PathError{Op: "chmod", Path: name, Err: fs.ErrPermission}
@@ -103,7 +104,7 @@ func (foreignFS) Chmod(name string, _ fs.FileMode) error {
 
 func TestMetadataLogOpensIfItsPermissionsCannotChange(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "__cluster_metadata")
-	writeWAL(t, storage.OSFS{}, dir)
+	writeWAL(t, disk.OSFS{}, dir)
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}

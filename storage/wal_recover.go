@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 const (
@@ -270,9 +272,9 @@ func (w *WAL) continueLast(torn bool, tailAt int64, tail []byte) error {
 	return errors.Join(w.file.Sync(), w.fsys.SyncDir(w.dir))
 }
 
-func readWALFile(fsys FS, name string, most int64) (content []byte, err error) {
-	content, err = readFile(fsys, name, most)
-	if errors.Is(err, errTooLarge) {
+func readWALFile(fsys disk.FS, name string, most int64) (content []byte, err error) {
+	content, err = disk.ReadFile(fsys, name, most)
+	if errors.Is(err, disk.ErrTooLarge) {
 		err = &WALDamage{File: name, Position: most, Reason: "it is larger than any valid file"}
 	}
 	return content, err

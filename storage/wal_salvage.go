@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // SalvageWAL reads what is left of a WAL that OpenWAL refuses because of damage. It returns a state: a readable snapshot
@@ -11,7 +13,7 @@ import (
 // last entry is the newest. SalvageWAL never joins entries from before and after the damage, because the damaged frame
 // may have replaced earlier entries. If no segment lists a readable snapshot, the state is the newest readable snapshot
 // file, without entries and hard state. SalvageWAL writes nothing.
-func SalvageWAL(fsys FS, dir string) (WALState, error) {
+func SalvageWAL(fsys disk.FS, dir string) (WALState, error) {
 	w := &WAL{fsys: fsys, dir: dir}
 	sequences, _, err := w.list()
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // beginSegment durably creates a segment that can be read without the earlier ones. afterSnapshot is true if
@@ -52,13 +54,13 @@ func (w *WAL) write(b []byte) error {
 
 func (w *WAL) writeSnapshot(s WALSnapshot) error {
 	name := filepath.Join(w.dir, walSnapshotID{index: s.Index, term: s.Term}.file())
-	return replaceFile(w.fsys, name, append(encodeWALSnapshotHeader(s), s.Data...), walFilePerm, durably)
+	return disk.ReplaceFile(w.fsys, name, append(encodeWALSnapshotHeader(s), s.Data...), walFilePerm, disk.Durably)
 }
 
 func (w *WAL) readSnapshot(m walSnapshotID) (WALSnapshot, error) {
 	name := filepath.Join(w.dir, m.file())
 	content, err := readWALFile(w.fsys, name, maxWALSnapshotBytes)
-	if isMissing(err) {
+	if disk.IsMissing(err) {
 		return WALSnapshot{}, &WALDamage{File: name, Reason: "it is missing"}
 	}
 	if err != nil {
@@ -94,7 +96,7 @@ func (w *WAL) prune() error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		isSnapshot := strings.HasSuffix(name, walSnapshotSuffix) || strings.HasSuffix(name, walSnapshotSuffix+tmpSuffix)
+		isSnapshot := strings.HasSuffix(name, walSnapshotSuffix) || strings.HasSuffix(name, walSnapshotSuffix+disk.TmpSuffix)
 		if isSnapshot && !valid[name] {
 			err = errors.Join(err, w.fsys.Remove(filepath.Join(w.dir, name)))
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -14,23 +15,23 @@ const walVerifyTries = 5
 // VerifyWAL checks a metadata log: the checksums of all frames, the order of the entries, and the snapshots that the log
 // lists. It writes nothing, and may run while a broker uses the log. It returns an error if a file cannot be read at
 // all, or if the directory has no metadata log.
-func VerifyWAL(fsys FS, dir string) (found []Damage, err error) {
+func VerifyWAL(fsys disk.FS, dir string) (found []disk.Damage, err error) {
 	for range walVerifyTries {
 		w := &WAL{fsys: fsys, dir: dir}
-		if found, err = w.verify(); len(found) == 0 && !isMissing(err) {
+		if found, err = w.verify(); len(found) == 0 && !disk.IsMissing(err) {
 			break
 		}
 	}
 	return found, err
 }
 
-func (w *WAL) verify() (damages []Damage, err error) {
+func (w *WAL) verify() (damages []disk.Damage, err error) {
 	report := func(err error) error {
 		var damage *WALDamage
 		if !errors.As(err, &damage) {
 			return err
 		}
-		damages = append(damages, Damage{File: damage.File, Position: damage.Position, Offset: wire.NoOffset, What: damage.Reason})
+		damages = append(damages, disk.Damage{File: damage.File, Position: damage.Position, Offset: wire.NoOffset, What: damage.Reason})
 		return nil
 	}
 	found, err := w.read()
@@ -54,9 +55,9 @@ func (w *WAL) verify() (damages []Damage, err error) {
 	last := w.segmentFile(found.sequences[len(found.sequences)-1])
 	switch {
 	case len(found.sequences) > len(found.replay.segments):
-		damages = append(damages, Damage{File: last, Offset: wire.NoOffset, What: "the segment has no valid frame", Tail: true})
+		damages = append(damages, disk.Damage{File: last, Offset: wire.NoOffset, What: "the segment has no valid frame", Tail: true})
 	case found.state.TornBytes > 0:
-		damages = append(damages, Damage{File: last, Position: found.size, Offset: wire.NoOffset, What: "a frame is invalid", Tail: true})
+		damages = append(damages, disk.Damage{File: last, Position: found.size, Offset: wire.NoOffset, What: "a frame is invalid", Tail: true})
 	}
 	return damages, nil
 }
@@ -69,7 +70,7 @@ func (w *WAL) lostSegment(found *walFound) error {
 	if len(listed) == 0 {
 		return nil
 	}
-	if _, err := w.fsys.Stat(filepath.Join(w.dir, listed[0].file())); !isMissing(err) {
+	if _, err := w.fsys.Stat(filepath.Join(w.dir, listed[0].file())); !disk.IsMissing(err) {
 		return nil
 	}
 	next := w.segmentFile(segments[len(segments)-1].sequence + 1)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func TestVerifyWALFindsEachFlippedBit(t *testing.T) {
@@ -36,7 +37,7 @@ func TestVerifyWALFindsEachFlippedBit(t *testing.T) {
 		content := readFile(t, fsys, name)
 		for i := range storage.Sample(t, len(content)) {
 			flip := func() {
-				edit(t, fsys, name, func(f storage.File) error { _, err := f.WriteAt([]byte{content[i] ^ 1}, int64(i)); return err })
+				edit(t, fsys, name, func(f disk.File) error { _, err := f.WriteAt([]byte{content[i] ^ 1}, int64(i)); return err })
 				content[i] ^= 1
 			}
 			flip()
@@ -62,7 +63,7 @@ func TestVerifyWALMarksUnfinishedAppendAsTail(t *testing.T) {
 		}
 	}
 	size := int64(len(readFile(t, fsys, last)))
-	edit(t, fsys, last, func(f storage.File) error { return f.Truncate(size - 1) })
+	edit(t, fsys, last, func(f disk.File) error { return f.Truncate(size - 1) })
 	found, err := storage.VerifyWAL(fsys, walDir)
 	if err != nil || len(found) != 1 || !found[0].Tail || found[0].File != last {
 		t.Errorf("VerifyWAL found %v, %v; want one invalid frame in %s with Tail set", found, err, last)

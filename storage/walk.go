@@ -8,6 +8,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -149,7 +150,7 @@ func (w *walker) bytes(at int64) ([]byte, error) {
 func (w *walker) fill(at int64) error {
 	n := int(min(int64(w.step), w.limit-at))
 	w.at, w.have = at, 0
-	if err := readFull(w.r, w.window[:n], at); err != nil {
+	if err := disk.ReadFull(w.r, w.window[:n], at); err != nil {
 		return &readError{err}
 	}
 	w.have = n
@@ -233,7 +234,7 @@ func (w *walker) marker(h *record.Header) (*record.Marker, error) {
 		return nil, err
 	}
 	var batch [maxMarkerBytes]byte
-	if err := readFull(w.r, batch[:h.Size()], w.pos); err != nil {
+	if err := disk.ReadFull(w.r, batch[:h.Size()], w.pos); err != nil {
 		return nil, &readError{err}
 	}
 	return markerIn(batch[:h.Size()]), nil

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -64,7 +65,7 @@ func (w *walker) following(h *record.Header) (wire.Offset, error) {
 		b = w.window[at-w.at : w.have]
 	default:
 		b = make([]byte, record.HeaderBytes)
-		if err := readFull(w.r, b, at); err != nil {
+		if err := disk.ReadFull(w.r, b, at); err != nil {
 			return wire.NoOffset, &readError{err}
 		}
 	}

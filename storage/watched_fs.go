@@ -9,18 +9,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // watchedFS is an FS that lists its operations while they run, for Dir.Overdue. It also has the optional methods that an open
 // directory needs. They do nothing if the FS below lacks them.
 type watchedFS struct {
-	below   FS
+	below   disk.FS
 	running *operations
 	removed *atomic.Int64 // number of names that RemoveAll has removed
 }
 
-func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
+func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	defer w.running.begin("open", name).end()
 	f, err := w.below.OpenFile(name, flag, perm)
 	if err != nil {
@@ -48,7 +49,7 @@ func (w watchedFS) RemoveAll(name string) error {
 	}
 	if err == nil {
 		w.removed.Add(1)
-	} else if isMissing(err) {
+	} else if disk.IsMissing(err) {
 		return nil
 	}
 	return err
@@ -90,7 +91,7 @@ func (w watchedFS) Space(name string) (total, free int64, err error) {
 }
 
 func (w watchedFS) Chmod(name string, mode fs.FileMode) error {
-	below, ok := w.below.(permissionFS)
+	below, ok := w.below.(disk.PermissionFS)
 	if !ok {
 		return nil
 	}
@@ -99,7 +100,7 @@ func (w watchedFS) Chmod(name string, mode fs.FileMode) error {
 }
 
 func (w watchedFS) Disk(name string) (device uint64, size, free int64, err error) {
-	below, ok := w.below.(diskFS)
+	below, ok := w.below.(disk.DeviceFS)
 	if !ok {
 		return 0, 0, 0, errors.ErrUnsupported
 	}
@@ -107,8 +108,8 @@ func (w watchedFS) Disk(name string) (device uint64, size, free int64, err error
 	return below.Disk(name)
 }
 
-func (w watchedFS) OpenVolume(name string) (Volume, error) {
-	below, ok := w.below.(volumeFS)
+func (w watchedFS) OpenVolume(name string) (disk.Volume, error) {
+	below, ok := w.below.(disk.VolumeFS)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}
@@ -121,7 +122,7 @@ func (w watchedFS) OpenVolume(name string) (Volume, error) {
 
 // watchedVolume is a Volume of a watchedFS.
 type watchedVolume struct {
-	Volume
+	disk.Volume
 
 	running *operations
 	name    string
@@ -134,7 +135,7 @@ func (w *watchedVolume) Sync() error {
 
 // watchedFile is a File of a watchedFS.
 type watchedFile struct {
-	below   File
+	below   disk.File
 	running *operations
 	name    string
 }
@@ -177,7 +178,7 @@ func (w *watchedFile) Modified() (time.Time, error) {
 func (w *watchedFile) Descriptor() (uintptr, bool) { return w.below.Descriptor() }
 
 func (w *watchedFile) Preallocate(from, to, keepFree int64) {
-	if below, ok := w.below.(preallocator); ok {
+	if below, ok := w.below.(disk.Preallocator); ok {
 		defer w.running.begin("extend", w.name).end()
 		below.Preallocate(from, to, keepFree)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -124,7 +125,7 @@ type controllerConfig struct {
 	raftID       uint64
 	self         wire.BrokerID
 	broker       *actor.PID // broker actor, which receives every new image
-	fs           storage.FS
+	fs           disk.FS
 	dir          string // directory of the metadata log
 	wal          storage.WALConfig
 	foundCluster bool                                             // if the log is blank, this broker founds a new cluster
@@ -350,7 +351,7 @@ func (c *controller) fail(ctx actor.Context, err error) {
 		return
 	}
 	// While the disk stays full, only the first controller actor logs this. The Supervisor logs a short log.
-	if (!c.cfg.full || !storage.IsFull(err)) && !errors.As(err, new(*shortLogError)) {
+	if (!c.cfg.full || !disk.IsFull(err)) && !errors.As(err, new(*shortLogError)) {
 		c.logger.Error("controller failed", "err", err)
 	}
 	c.end(ctx)

@@ -22,6 +22,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -102,7 +103,7 @@ var testSystem = sync.OnceValue(func() *system.System {
 	return system.New(system.Config{Self: 1, Incarnation: 1, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 })
 
-func controllerTestConfig(fsys storage.FS) controllerConfig {
+func controllerTestConfig(fsys disk.FS) controllerConfig {
 	return controllerConfig{
 		raftID: 7, self: 1, fs: fsys, dir: "/data/" + metadataLogDir, wal: storage.WALConfig{SegmentBytes: 600},
 		positions:    loadPositions(crashfs.New(), "/data", storage.Identity{}),
@@ -244,7 +245,7 @@ func TestControllerRepliesOnceImageShowsEffectOfCommand(t *testing.T) {
 func TestAnsweredCommandsSurviveAPowerCut(t *testing.T) {
 	const commands = 40
 	// load sends commands, four at a time, and returns the features whose command was answered.
-	load := func(fsys storage.FS) (answered []string) {
+	load := func(fsys disk.FS) (answered []string) {
 		r := startController(t, controllerTestConfig(fsys))
 		var waiting []<-chan proposed
 		for i := range commands {
@@ -271,12 +272,12 @@ func TestAnsweredCommandsSurviveAPowerCut(t *testing.T) {
 		before = steps - 20
 	}
 	for n := before + 1; n <= steps; n++ {
-		disk := dataDisk(t)
-		disk.AfterStep(n, nil)
-		answered := load(disk)
+		below := dataDisk(t)
+		below.AfterStep(n, nil)
+		answered := load(below)
 		rng := newRand(uint64(n))
 		for range 3 {
-			r := startController(t, controllerTestConfig(disk.Crash(rng)))
+			r := startController(t, controllerTestConfig(below.Crash(rng)))
 			if _, err := r.ask(setFeature{name: "afterwards"}); err != nil {
 				t.Fatalf("power cut after disk operation %d: command after the restart = %v, want no error", n, err)
 			}
@@ -571,7 +572,7 @@ func TestControllerRefusesCommandsTooLargeForAnEntry(t *testing.T) {
 func BenchmarkControllerStart(b *testing.B) {
 	for _, kind := range []string{"founding", "restart"} {
 		b.Run(kind, func(b *testing.B) {
-			cfg := controllerTestConfig(storage.OSFS{})
+			cfg := controllerTestConfig(disk.OSFS{})
 			cfg.dir, cfg.wal, cfg.snapshotBytes = b.TempDir()+"/log", storage.DefaultWALConfig(), defaultSnapshotBytes
 			_ = testSystem()
 			for i := 0; b.Loop(); i++ {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Disks monitors the log directories of a broker, for its heartbeats. A disk that hangs returns no error. So Disks
@@ -94,7 +95,7 @@ func (d *Disks) probe(i int, now func() time.Time, ending <-chan struct{}) {
 		}
 		began := now()
 		// A full disk counts as healthy, because it still responds. Too many open files are not the fault of the disk.
-		if err := writeProbe(d.dirs[i]); err == nil || storage.IsFull(err) || storage.IsOutOfDescriptors(err) {
+		if err := writeProbe(d.dirs[i]); err == nil || disk.IsFull(err) || disk.IsOutOfDescriptors(err) {
 			d.wrote[i].Store(&began)
 			d.dirs[i].NoteSync(now().Sub(began)) // so that the sync time of a disk is known even without other writes
 		}

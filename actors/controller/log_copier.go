@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -31,7 +32,7 @@ import (
 type logCopier struct {
 	sys       *system.System
 	broker    *actor.PID
-	fs        storage.FS
+	fs        disk.FS
 	dir       string // directory of the metadata log
 	alone     bool   // no other broker is known
 	positions *positions
@@ -214,7 +215,7 @@ func (c *logCopier) install(ctx actor.Context, from wire.BrokerID, log *raftpb.M
 }
 
 // writeLog creates a metadata log with the snapshot and the entries of a message.
-func writeLog(fsys storage.FS, dir string, hardState *raftpb.HardState, log *raftpb.Message) error {
+func writeLog(fsys disk.FS, dir string, hardState *raftpb.HardState, log *raftpb.Message) error {
 	state, err1 := proto.Marshal(hardState)
 	snapshot, err2 := proto.Marshal(log.GetSnapshot())
 	entries, err3 := appendWALEntries(nil, log.GetEntries())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 )
 
@@ -39,7 +40,7 @@ func (p *logParent) Receive(ctx actor.Context) {
 	}
 }
 
-func startMetadataLog(t testing.TB, fsys storage.FS) (*metadataLogRun, storage.WALState) {
+func startMetadataLog(t testing.TB, fsys disk.FS) (*metadataLogRun, storage.WALState) {
 	t.Helper()
 	r := &metadataLogRun{t: t, messages: make(chan any, 100)}
 	cfg := controllerTestConfig(fsys)

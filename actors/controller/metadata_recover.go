@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -41,7 +42,7 @@ type MetadataSurvey struct {
 }
 
 // SurveyMetadata reads the metadata log in a log directory. The caller must have locked the directory.
-func SurveyMetadata(fsys storage.FS, dir *storage.Dir) (MetadataSurvey, error) {
+func SurveyMetadata(fsys disk.FS, dir *storage.Dir) (MetadataSurvey, error) {
 	log, err := openOffline(fsys, dir)
 	if err != nil {
 		return MetadataSurvey{}, err
@@ -51,7 +52,7 @@ func SurveyMetadata(fsys storage.FS, dir *storage.Dir) (MetadataSurvey, error) {
 
 // RegisteredDirectories returns the ids of a broker's log directories that are online according to its metadata log. The
 // parameter dir is the log directory with the metadata log.
-func RegisteredDirectories(fsys storage.FS, dir *storage.Dir) (ids []metadata.DirectoryID, err error) {
+func RegisteredDirectories(fsys disk.FS, dir *storage.Dir) (ids []metadata.DirectoryID, err error) {
 	log, err := openOffline(fsys, dir)
 	if err != nil {
 		return nil, err
@@ -83,7 +84,7 @@ type RecoveryTarget struct {
 // returns and learns of the higher epoch, it sets its metadata log aside and joins the recovered cluster.
 //
 // If the process dies during the recovery, RecoverMetadata can be called again.
-func RecoverMetadata(fsys storage.FS, dirs []*storage.Dir, target RecoveryTarget) (MetadataSurvey, error) {
+func RecoverMetadata(fsys disk.FS, dirs []*storage.Dir, target RecoveryTarget) (MetadataSurvey, error) {
 	log, err := openOffline(fsys, dirs[0])
 	if err != nil {
 		return MetadataSurvey{}, err
@@ -120,7 +121,7 @@ type offlineLog struct {
 }
 
 // openOffline opens the metadata log in a log directory and replays its entries.
-func openOffline(fsys storage.FS, dir *storage.Dir) (*offlineLog, error) {
+func openOffline(fsys disk.FS, dir *storage.Dir) (*offlineLog, error) {
 	wal, state, err := storage.OpenWAL(fsys, filepath.Join(dir.Path(), metadataLogDir), storage.DefaultWALConfig())
 	if err != nil {
 		return nil, err
@@ -246,7 +247,7 @@ func oneVoter(image *metadata.Image, confState *raftpb.ConfState, index, term ui
 //
 // The raft id must change before the log is renamed: with a blank log and its old raft id, the broker could vote twice
 // in the same term.
-func SetAsideMetadataLog(fsys storage.FS, dirs []*storage.Dir, now time.Time) (kept string, raftID uint64, err error) {
+func SetAsideMetadataLog(fsys disk.FS, dirs []*storage.Dir, now time.Time) (kept string, raftID uint64, err error) {
 	former, raftID := dirs[0].Identity().RaftID, rand.Uint64()|1
 	for _, d := range dirs {
 		identity := d.Identity()

@@ -9,11 +9,12 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // SurveySalvage describes the readable part of a damaged metadata log, as SurveyMetadata describes an intact log. path is
 // the path of the metadata log, and dir is the log directory of its broker. The caller must have locked this directory.
-func SurveySalvage(fsys storage.FS, dir *storage.Dir, path string) (MetadataSurvey, error) {
+func SurveySalvage(fsys disk.FS, dir *storage.Dir, path string) (MetadataSurvey, error) {
 	log, err := salvage(fsys, dir, path)
 	if err != nil {
 		return MetadataSurvey{}, err
@@ -27,7 +28,7 @@ func SurveySalvage(fsys storage.FS, dir *storage.Dir, path string) (MetadataSurv
 // damaged metadata log. The caller must have renamed the damaged log, and passes its new path. RecoverSalvage creates
 // another log at the usual path, where there must be none yet. If the process dies during the recovery, the new log is
 // incomplete, and must be deleted before the next attempt.
-func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string, target RecoveryTarget) (MetadataSurvey, error) {
+func RecoverSalvage(fsys disk.FS, dirs []*storage.Dir, path string, target RecoveryTarget) (MetadataSurvey, error) {
 	log, err := salvage(fsys, dirs[0], path)
 	if err != nil {
 		return MetadataSurvey{}, err
@@ -41,7 +42,7 @@ func RecoverSalvage(fsys storage.FS, dirs []*storage.Dir, path string, target Re
 
 // salvage reads the readable part of a damaged log. If committed entries are lost, it lowers the commit index to the
 // last readable entry.
-func salvage(fsys storage.FS, dir *storage.Dir, path string) (*offlineLog, error) {
+func salvage(fsys disk.FS, dir *storage.Dir, path string) (*offlineLog, error) {
 	state, err := storage.SalvageWAL(fsys, path)
 	if err != nil {
 		return nil, err

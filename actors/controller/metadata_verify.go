@@ -12,12 +12,13 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // VerifyMetadata checks the files of the metadata log at path, and whether the log reaches as far as its broker
 // remembers. It writes nothing, and may run while a broker uses the log.
-func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
+func VerifyMetadata(fsys disk.FS, path string) ([]disk.Damage, error) {
 	// The position is read first, because the log of a running broker grows.
 	var confirmed wire.MetadataPosition
 	identity, err := storage.ReadIdentity(fsys, filepath.Dir(path))
@@ -25,7 +26,7 @@ func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
 		confirmed = loadPositions(fsys, filepath.Dir(path), identity).of(identity.BrokerID)
 	}
 	found, err := storage.VerifyWAL(fsys, path)
-	if err != nil || confirmed.LastIndex == 0 || slices.ContainsFunc(found, func(d storage.Damage) bool { return !d.Tail }) {
+	if err != nil || confirmed.LastIndex == 0 || slices.ContainsFunc(found, func(d disk.Damage) bool { return !d.Tail }) {
 		return found, err
 	}
 	own := wire.MetadataPosition{RaftID: identity.RaftID}
@@ -40,13 +41,13 @@ func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
 		}
 	}
 	if metadata.WentBack(own, confirmed) {
-		found = append(found, storage.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)})
+		found = append(found, disk.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)})
 	}
 	return found, nil
 }
 
 // MissingMetadata reports a log directory that has no metadata log, although its broker remembers one there.
-func MissingMetadata(fsys storage.FS, dir string) []storage.Damage {
+func MissingMetadata(fsys disk.FS, dir string) []disk.Damage {
 	identity, err := storage.ReadIdentity(fsys, dir)
 	if err != nil || identity.RaftID == 0 || loadPositions(fsys, dir, identity).of(identity.BrokerID).RaftID != identity.RaftID {
 		return nil
@@ -55,11 +56,11 @@ func MissingMetadata(fsys storage.FS, dir string) []storage.Damage {
 	if _, err := fsys.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return []storage.Damage{{File: path, Offset: wire.NoOffset, What: "the metadata log is missing, according to " + ownWitness}}
+	return []disk.Damage{{File: path, Offset: wire.NoOffset, What: "the metadata log is missing, according to " + ownWitness}}
 }
 
 // checkComplete returns a *storage.WALDamage if the log does not reach as far as its broker remembers.
-func (l *offlineLog) checkComplete(fsys storage.FS, dir string) error {
+func (l *offlineLog) checkComplete(fsys disk.FS, dir string) error {
 	own := wire.MetadataPosition{RaftID: l.identity.RaftID, Term: l.latest, LastTerm: l.term, LastIndex: l.index}
 	if confirmed := loadPositions(fsys, dir, l.identity).of(l.identity.BrokerID); metadata.WentBack(own, confirmed) {
 		return &storage.WALDamage{File: filepath.Join(dir, metadataLogDir), Reason: describeLoss(own, confirmed, ownWitness)}

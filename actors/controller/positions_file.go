@@ -15,6 +15,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -33,7 +34,7 @@ const (
 // Each position was durable in its log before it was noted here. So the file needs no sync: if it is old, damaged or
 // missing, a loss may go unnoticed, but an intact log never counts as short. Any goroutine may call the methods.
 type positions struct {
-	fs   storage.FS
+	fs   disk.FS
 	name string // path of the file
 
 	mu      sync.Mutex
@@ -56,7 +57,7 @@ type positionsOwner struct {
 }
 
 // loadPositions reads the positions of a log directory. It ignores a file that is damaged or has another owner.
-func loadPositions(fsys storage.FS, dir string, identity storage.Identity) *positions {
+func loadPositions(fsys disk.FS, dir string, identity storage.Identity) *positions {
 	owner := positionsOwner{identity.ClusterID, identity.DirectoryID, identity.RecoveryEpoch}
 	p := &positions{fs: fsys, name: filepath.Join(dir, positionsFile), short: make(map[wire.BrokerID]bool)}
 	if !p.read() || p.saved.Owner != owner || p.saved.Logs == nil {

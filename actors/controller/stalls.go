@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -109,7 +109,7 @@ func (c *controller) stalledFor(m metadata.RaftMember, now time.Time) time.Durat
 // mayObserveWithoutLog reports whether this actor should fetch the metadata, although its log did not open with the given error.
 // That needs the image of an earlier controller actor.
 func (c *controller) mayObserveWithoutLog(err error) bool {
-	return storage.IsFull(err) && c.imageIndex > 0 && c.cfg.peers != nil && len(c.cfg.peers.IDs()) > 0
+	return disk.IsFull(err) && c.imageIndex > 0 && c.cfg.peers != nil && len(c.cfg.peers.IDs()) > 0
 }
 
 // observeWithoutLog handles a tick while the log cannot be opened, because the disk is full. The broker keeps a current image,

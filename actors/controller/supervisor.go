@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -55,7 +56,7 @@ type Supervisor struct {
 type SupervisorConfig struct {
 	Sys       *system.System
 	Client    *Client
-	FS        storage.FS
+	FS        disk.FS
 	Dirs      []*storage.Dir // log directories; the first has the metadata log
 	RaftID    uint64
 	ClusterID string            // id of the cluster that this broker founds, or "" if it founds none
@@ -195,7 +196,7 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 	if s.Sys.Now().Sub(s.since) > system.StableRun {
 		s.failures = 0
 	}
-	s.wasFull = storage.IsFull(s.last)
+	s.wasFull = disk.IsFull(s.last)
 	if s.wasFull {
 		// No acknowledged entry is lost. The next controller actor continues once the disk has room.
 		s.failures = 0

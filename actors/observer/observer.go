@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -125,9 +126,9 @@ func (o *Observer) Broker(ctx context.Context, q *wire.ReportRequest) *wire.Brok
 	}
 	r.Disks = o.disks()
 	for i := range r.Disks {
-		if disk := &r.Disks[i]; disk.Total >= 0 {
-			disk.Growth = o.uses.add(disk, o.Sys.Now(), false)
-			disk.FileSystem = storage.FileSystemType(disk.Path)
+		if space := &r.Disks[i]; space.Total >= 0 {
+			space.Growth = o.uses.add(space, o.Sys.Now(), false)
+			space.FileSystem = disk.FileSystemType(space.Path)
 		}
 	}
 	for _, dir := range o.Dirs {

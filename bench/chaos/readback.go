@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // readAll reads all partitions with each library, as final readings, which begin after the last write.
@@ -139,7 +140,7 @@ func readReplica(m *testbed.Member, place history.Place) (batches []history.Batc
 			_ = f.Close() // an error cannot matter, since the file was only read
 		}
 	}()
-	err = storage.Dump(storage.OSFS{}, dir, storage.DumpOptions{}, func(d storage.Dumped) error {
+	err = storage.Dump(disk.OSFS{}, dir, storage.DumpOptions{}, func(d storage.Dumped) error {
 		if filepath.Ext(d.File) != ".log" {
 			return nil
 		}

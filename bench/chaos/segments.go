@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // segmentFiles returns the segment files of the test topics in a broker's data directory. It omits the metadata log, because a broker
@@ -53,7 +54,7 @@ func belowRecoveryPoint(segment string) (size int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = storage.Dump(storage.OSFS{}, segment, storage.DumpOptions{}, func(d storage.Dumped) error {
+	err = storage.Dump(disk.OSFS{}, segment, storage.DumpOptions{}, func(d storage.Dumped) error {
 		if d.Batch != nil && int64(d.Batch.NextOffset()) <= point {
 			size = d.Position + int64(d.Batch.Size())
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // syncs is the number of writes with which measureSync measures the speed of a disk.
@@ -23,7 +24,7 @@ func ReadMachine(directories []string, files int, memory int64, limited bool, no
 	m.Clock = Clock()
 	for _, path := range directories {
 		m.Disks = append(m.Disks, readDisk(path, now))
-		m.Strays = append(m.Strays, storage.FindStrays(storage.OSFS{}, path)...)
+		m.Strays = append(m.Strays, storage.FindStrays(disk.OSFS{}, path)...)
 	}
 	return m
 }
@@ -51,7 +52,7 @@ func readDisk(path string, now func() time.Time) Disk {
 		}
 		break
 	}
-	d.FileSystem = storage.FileSystemType(existing)
+	d.FileSystem = disk.FileSystemType(existing)
 	d.readVolume(existing)
 	d.Sync, d.Err = measureSync(existing, now)
 	return d

@@ -3,7 +3,7 @@ package doctor
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -21,7 +21,7 @@ func Clock() wire.ClockState {
 
 // readVolume fills the fields about the device and the space of the file system that has the directory.
 func (d *Disk) readVolume(directory string) {
-	d.Total, d.Free, _ = storage.OSFS{}.Space(directory) // 0 after an error
+	d.Total, d.Free, _ = disk.OSFS{}.Space(directory) // 0 after an error
 	var file unix.Stat_t
 	if unix.Stat(directory, &file) == nil {
 		d.Device = file.Dev

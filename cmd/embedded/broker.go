@@ -22,7 +22,7 @@ type Broker struct {
 	cfg     node.Config
 	log     *slog.Logger
 	ports   atomic.Pointer[ports]
-	disk    disk
+	disk    brokerDisk
 	net     atomic.Pointer[network] // connections since the last start
 
 	mu       sync.Mutex

@@ -8,14 +8,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
-// disk keeps the data of a broker while the broker is down.
-type disk interface {
+// brokerDisk keeps the data of a broker while the broker is down.
+type brokerDisk interface {
 	// open returns the file system for the next start of the broker.
-	open() storage.FS
+	open() disk.FS
 	// kill closes the files of a killed broker, and releases its locks. The broker can change no file afterwards.
 	kill()
 	// bootID returns an id that changes with each power cut, like the boot id of a kernel.
@@ -25,14 +25,14 @@ type disk interface {
 // firstBootID is the boot id before the first power cut.
 const firstBootID = "embedded"
 
-// memory is a disk that keeps its files in memory.
+// memory is a brokerDisk that keeps its files in memory.
 type memory struct {
 	fs        *crashfs.FS
 	powerCuts int
 }
 
-func (m *memory) open() storage.FS { return m.fs }
-func (m *memory) kill()            { m.fs = m.fs.Kill() }
+func (m *memory) open() disk.FS { return m.fs }
+func (m *memory) kill()         { m.fs = m.fs.Kill() }
 
 func (m *memory) bootID() string {
 	if m.powerCuts == 0 {
@@ -47,10 +47,10 @@ func (m *memory) cutPower(rng *rand.Rand) {
 	m.powerCuts++
 }
 
-// directory is a disk in a directory of the operating system.
+// directory is a brokerDisk in a directory of the operating system.
 type directory struct{ run *openFiles }
 
-func (d *directory) open() storage.FS {
+func (d *directory) open() disk.FS {
 	d.run = &openFiles{open: make(map[*handle]struct{})}
 	return d.run
 }
@@ -66,7 +66,7 @@ func (d *directory) kill() {
 // openFiles is the file system of a running broker. If the broker is killed, openFiles closes its files, as the operating system does for
 // a killed process.
 type openFiles struct {
-	storage.OSFS
+	disk.OSFS
 
 	mu   sync.Mutex
 	open map[*handle]struct{} // files and locks
@@ -99,8 +99,8 @@ func (o *openFiles) add(c io.Closer) *handle {
 	return h
 }
 
-// OpenFile implements storage.FS.
-func (o *openFiles) OpenFile(name string, flag int, perm fs.FileMode) (opened storage.File, err error) {
+// OpenFile implements disk.FS.
+func (o *openFiles) OpenFile(name string, flag int, perm fs.FileMode) (opened disk.File, err error) {
 	err = o.change(name, func() error {
 		f, err := o.OSFS.OpenFile(name, flag, perm)
 		if err == nil {
@@ -111,7 +111,7 @@ func (o *openFiles) OpenFile(name string, flag int, perm fs.FileMode) (opened st
 	return opened, err
 }
 
-// Lock implements storage.FS.
+// Lock implements disk.FS.
 func (o *openFiles) Lock(name string) (locked io.Closer, err error) {
 	err = o.change(name, func() error {
 		l, err := o.OSFS.Lock(name)
@@ -123,22 +123,22 @@ func (o *openFiles) Lock(name string) (locked io.Closer, err error) {
 	return locked, err
 }
 
-// Remove implements storage.FS.
+// Remove implements disk.FS.
 func (o *openFiles) Remove(name string) error {
 	return o.change(name, func() error { return o.OSFS.Remove(name) })
 }
 
-// RemoveAll implements storage.FS.
+// RemoveAll implements disk.FS.
 func (o *openFiles) RemoveAll(name string) error {
 	return o.change(name, func() error { return o.OSFS.RemoveAll(name) })
 }
 
-// Rename implements storage.FS.
+// Rename implements disk.FS.
 func (o *openFiles) Rename(from, to string) error {
 	return o.change(from, func() error { return o.OSFS.Rename(from, to) })
 }
 
-// MkdirAll implements storage.FS.
+// MkdirAll implements disk.FS.
 func (o *openFiles) MkdirAll(name string, perm fs.FileMode) error {
 	return o.change(name, func() error { return o.OSFS.MkdirAll(name, perm) })
 }
@@ -182,41 +182,41 @@ func (h *handle) Close() error {
 
 type openFile struct {
 	*handle
-	file storage.File
+	file disk.File
 }
 
-// ReadAt implements storage.File.
+// ReadAt implements disk.File.
 func (f *openFile) ReadAt(p []byte, off int64) (n int, err error) {
 	err = f.use(func() error { n, err = f.file.ReadAt(p, off); return err })
 	return n, err
 }
 
-// WriteAt implements storage.File.
+// WriteAt implements disk.File.
 func (f *openFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.use(func() error { n, err = f.file.WriteAt(p, off); return err })
 	return n, err
 }
 
-// Truncate implements storage.File.
+// Truncate implements disk.File.
 func (f *openFile) Truncate(size int64) error {
 	return f.use(func() error { return f.file.Truncate(size) })
 }
 
-// Sync implements storage.File.
+// Sync implements disk.File.
 func (f *openFile) Sync() error { return f.use(f.file.Sync) }
 
-// Size implements storage.File.
+// Size implements disk.File.
 func (f *openFile) Size() (size int64, err error) {
 	err = f.use(func() error { size, err = f.file.Size(); return err })
 	return size, err
 }
 
-// Modified implements storage.File.
+// Modified implements disk.File.
 func (f *openFile) Modified() (at time.Time, err error) {
 	err = f.use(func() error { at, err = f.file.Modified(); return err })
 	return at, err
 }
 
-// Descriptor implements storage.File. It returns no descriptor. A killed broker might still use the descriptor after the operating system
+// Descriptor implements disk.File. It returns no descriptor. A killed broker might still use the descriptor after the operating system
 // has given it to another file.
 func (f *openFile) Descriptor() (uintptr, bool) { return 0, false }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // The mount point of a disk that is not mounted looks like a new log directory. If the broker used it, mounting the disk later
@@ -121,7 +122,7 @@ func offlineDirectories(found []foundDirectory, listed []savedDirectory) (offlin
 }
 
 // findDirectories reads the identities in the configured directories, and changes nothing.
-func findDirectories(fsys storage.FS, data []string) ([]foundDirectory, error) {
+func findDirectories(fsys disk.FS, data []string) ([]foundDirectory, error) {
 	found := make([]foundDirectory, len(data))
 	for i, path := range data {
 		absolute, err := filepath.Abs(path)
@@ -140,7 +141,7 @@ func findDirectories(fsys storage.FS, data []string) ([]foundDirectory, error) {
 // listedDirectories returns the directories that the broker has used. If directories.json cannot be read, listedDirectories takes
 // the ids of the directories from the metadata log, which has no paths. It reads the metadata log only if a directory is blank,
 // because only a blank directory can be offline.
-func listedDirectories(fsys storage.FS, first *storage.Dir, found []foundDirectory) []savedDirectory {
+func listedDirectories(fsys disk.FS, first *storage.Dir, found []foundDirectory) []savedDirectory {
 	var saved savedDirectories
 	err := readJSON(fsys, filepath.Join(first.Path(), directoriesFile), &saved)
 	identity := first.Identity()
@@ -162,7 +163,7 @@ func listedDirectories(fsys storage.FS, first *storage.Dir, found []foundDirecto
 }
 
 // saveDirectories writes the list: the directories in use, and others that the broker has used earlier.
-func saveDirectories(fsys storage.FS, dirs []*storage.Dir, others ...savedDirectory) error {
+func saveDirectories(fsys disk.FS, dirs []*storage.Dir, others ...savedDirectory) error {
 	first := dirs[0]
 	next := savedDirectories{DirectoryID: first.Identity().DirectoryID}
 	for _, d := range dirs {
@@ -211,7 +212,7 @@ func (n *Node) awaitDirectories() {
 	}
 }
 
-func isBack(fsys storage.FS, path string) bool {
+func isBack(fsys disk.FS, path string) bool {
 	identity, err := storage.ReadIdentity(fsys, path)
 	if err != nil || identity.Blank() {
 		return false

@@ -51,9 +51,10 @@ var mayImport = map[string][]string{
 	"wire/jsonl":             {"wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
-	"storage":                         {"wire", "wire/record"},
-	"storage/crashfs":                 {"storage"},
-	"storage/faultfs":                 {"storage"},
+	"storage":                         {"wire", "wire/record", "storage/disk"},
+	"storage/disk":                    {"wire"},
+	"storage/crashfs":                 {"storage/disk"},
+	"storage/faultfs":                 {"storage/disk"},
 	"storage/objects":                 {"wire"},
 	"storage/objects/objectstest":     {"storage/objects"},
 	"storage/archive":                 {"wire", "wire/record", "storage", "storage/chunks", "storage/objects", "storage/remote", "cluster/tier"},
@@ -95,7 +96,7 @@ var mayImport = map[string][]string{
 	"actors/system":      {"wire", "wire/peer", "cluster/metadata", "cluster/recording"},
 	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/mirror", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
 	"actors/share":       {"wire", "cluster/recording", "cluster/share", "cluster/metadata", "actors/system", "actors/replica", "actors/coordinator"},
-	"actors/controller":  {"wire", "wire/peer", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
+	"actors/controller":  {"wire", "wire/peer", "storage", "storage/disk", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
@@ -110,28 +111,28 @@ var mayImport = map[string][]string{
 		"cluster/twin", "actors/twin",
 		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
 	},
-	"actors/observer": {"wire", "storage", "cluster/explain", "actors/system", "actors/replica"},
+	"actors/observer": {"wire", "storage", "storage/disk", "cluster/explain", "actors/system", "actors/replica"},
 	"actors/explainer": {
 		"wire", "storage", "cluster/explain", "cluster/metadata", "actors/system", "actors/replica", "actors/group", "actors/observer",
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
+		"wire", "wire/peer", "storage", "storage/disk", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 
 	"cmd/input":      {"wire"},
 	"cmd/exposition": {"wire"},
 	"cmd/release":    {"cmd/release/rootfs"},
-	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage"},
+	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage", "storage/disk"},
 	"cmd/logs":       {},
 	"cmd/node": {
 		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/schema", "wire/throttle",
-		"storage", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
+		"storage", "storage/disk", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
-	"cmd/embedded": {"wire", "wire/peer", "storage", "storage/crashfs", "cmd/node"},
+	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},
@@ -140,10 +141,10 @@ var mayImport = map[string][]string{
 	"bench/history":             {},
 	"bench/testbed":             {},
 	"bench/seaweed":             {"wire", "storage/objects", "bench/testbed"},
-	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed", "bench/testbed/bucket"},
+	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "storage/disk", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed", "bench/testbed/bucket"},
 	"bench/floor":               {"wire/record"}, // only for the CRC, so that the limit includes the fastest code for it
 	"bench/kafkanodes":          {"bench/testbed"},
-	"bench/chaos/inject":        {"wire", "wire/peer", "storage"},
+	"bench/chaos/inject":        {"wire", "wire/peer", "storage/disk"},
 	"bench/chaos/page":          {"wire", "bench/chaos", "bench/history", "bench/measure"},
 	"bench/chaos/page/pagetest": {"bench/chaos", "bench/history"},
 	"bench/load": {
@@ -161,7 +162,7 @@ var mayImport = map[string][]string{
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
 	"bench/testbed/inprocess":    {"cmd/embedded"},
-	"bench/testbed/virtual":      {"wire/client", "storage", "storage/crashfs", "storage/faultfs", "storage/objects", "storage/objects/objectstest", "cmd/node"},
+	"bench/testbed/virtual":      {"wire/client", "storage/disk", "storage/crashfs", "storage/faultfs", "storage/objects", "storage/objects/objectstest", "cmd/node"},
 
 	"bench/examples":              {},
 	"bench/examples/atleastonce":  {"wire/client"},

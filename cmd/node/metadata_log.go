@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/troupe-mq/troupe/actors/controller"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // ErrOutdatedMetadata ends a broker that has used a metadata log from an earlier time, for example from a restored disk.
@@ -10,11 +10,11 @@ import (
 var ErrOutdatedMetadata = controller.ErrOutdatedMetadata
 
 // VerifyMetadata checks the metadata log at a path. It writes nothing, and may run while a broker uses the log.
-func VerifyMetadata(fsys storage.FS, path string) ([]storage.Damage, error) {
+func VerifyMetadata(fsys disk.FS, path string) ([]disk.Damage, error) {
 	return controller.VerifyMetadata(fsys, path)
 }
 
 // MissingMetadata reports a log directory that has no metadata log, although its broker remembers one there.
-func MissingMetadata(fsys storage.FS, dir string) []storage.Damage {
+func MissingMetadata(fsys disk.FS, dir string) []disk.Damage {
 	return controller.MissingMetadata(fsys, dir)
 }

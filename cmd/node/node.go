@@ -52,6 +52,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
@@ -69,7 +70,7 @@ const MetadataVersion = int(metadata.LatestMetadataVersion)
 // Options are the parts of a broker's environment that the command troupe or a test may choose. The zero value of each field selects
 // the default in its comment.
 type Options struct {
-	FS        storage.FS       // file system; default: that of the operating system
+	FS        disk.FS          // file system; default: that of the operating system
 	Now       func() time.Time // clock; default: time.Now
 	Logger    *slog.Logger     // default: discards everything
 	LogLevels actors.LogLevels // levels of Logger, which operators can change; default: the levels cannot be changed
@@ -220,7 +221,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 
 func (o Options) complete() Options {
 	if o.FS == nil {
-		o.FS = storage.OSFS{}
+		o.FS = disk.OSFS{}
 	}
 	if o.Now == nil {
 		o.Now = time.Now //nolint:forbidigo // the only source of time for a broker
@@ -232,10 +233,10 @@ func (o Options) complete() Options {
 		o.Version = "unknown"
 	}
 	if o.BootID == "" {
-		o.BootID = storage.BootID()
+		o.BootID = disk.BootID()
 	}
 	if o.Files == 0 {
-		o.Files = storage.OpenFileLimit()
+		o.Files = disk.OpenFileLimit()
 	}
 	if o.Memory == 0 {
 		o.Memory, _ = MemoryLimit()

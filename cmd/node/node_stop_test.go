@@ -13,7 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/cmd/node"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -67,9 +67,9 @@ func TestStopReturnsDespiteClientThatDoesNotRead(t *testing.T) {
 var isSnapshot = faultfs.Base("*.snapshot.tmp")
 
 // slowSnapshots is a disk on which a log needs five seconds to close.
-type slowSnapshots struct{ storage.FS }
+type slowSnapshots struct{ disk.FS }
 
-func (s slowSnapshots) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+func (s slowSnapshots) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if isSnapshot(name) {
 		time.Sleep(5 * time.Second)
 	}
@@ -109,7 +109,7 @@ func TestStopGoesOnWhileLogsAreBeingClosed(t *testing.T) {
 	virtual.Run(t, func(w *virtual.World) {
 		c := w.NewCluster(1, map[string]string{})
 		b := c.Brokers[0]
-		b.WrapFS = func(disk storage.FS) storage.FS { return slowSnapshots{disk} }
+		b.WrapFS = func(fsys disk.FS) disk.FS { return slowSnapshots{fsys} }
 		c.Found()
 		writeToNewTopic(w, b, 200)
 		if took, err := stopAndWait(b); err != nil || took < time.Minute {

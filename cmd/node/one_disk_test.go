@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -268,7 +268,7 @@ func (s *shop) survive(kind fileKind, damage fileDamage, o outage) {
 	if o.all {
 		for _, b := range others {
 			time.Sleep(5 * time.Second) // long enough to elect a leader, if the running brokers believe that they may
-			b.WrapFS = func(below storage.FS) storage.FS { return slowStart{below, b} }
+			b.WrapFS = func(below disk.FS) disk.FS { return slowStart{below, b} }
 			b.Start(func(err error) bool { return forgetJoin(b, err) })
 		}
 	}
@@ -296,7 +296,7 @@ func (s *shop) survive(kind fileKind, damage fileDamage, o outage) {
 
 // slowStart is a disk on which a starting broker needs a second for each partition. So broker 1 is the first one that may lead.
 type slowStart struct {
-	storage.FS
+	disk.FS
 
 	broker *virtual.Broker
 }

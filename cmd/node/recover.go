@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/cluster/bootstrap"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -168,7 +169,7 @@ func (r *Recovery) knowsOtherBrokers() bool {
 }
 
 // loadRecovery returns the unfinished recovery of a directory, or the zero value.
-func loadRecovery(fsys storage.FS, dir *storage.Dir) (savedRecovery, error) {
+func loadRecovery(fsys disk.FS, dir *storage.Dir) (savedRecovery, error) {
 	var mark savedRecovery
 	if err := readJSON(fsys, filepath.Join(dir.Path(), recoveryFile), &mark); err != nil {
 		return savedRecovery{}, fmt.Errorf("%w: a recovery was not finished; remove this file, and run \"troupe cluster recover\" again", err)
@@ -276,7 +277,7 @@ func (r *Recovery) Run() (kept string, err error) {
 
 // moveToCluster removes the addresses of the old cluster, and writes another cluster id to all directories. The first
 // directory is written last, so its id shows that the work is complete.
-func moveToCluster(fsys storage.FS, dirs []*storage.Dir, clusterID string) error {
+func moveToCluster(fsys disk.FS, dirs []*storage.Dir, clusterID string) error {
 	if dirs[0].Identity().ClusterID != clusterID {
 		if err := removeFile(fsys, filepath.Join(dirs[0].Path(), peersFile)); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
@@ -91,12 +92,12 @@ func TestRecoveryOfDamagedLogContinuesAfterPowerCut(t *testing.T) {
 
 // damageCommittedFrame changes a byte of a frame in the metadata log. Another frame follows the damaged one. So the broker cannot
 // mistake the damage for the incomplete last write before a crash.
-func damageCommittedFrame(t *testing.T, disk *crashfs.FS) {
+func damageCommittedFrame(t *testing.T, fsys *crashfs.FS) {
 	t.Helper()
 	const dir = "/a/__cluster_metadata/"
-	names := namesIn(t, disk, dir, "0")
+	names := namesIn(t, fsys, dir, "0")
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
-	f, err := disk.OpenFile(dir+names[len(names)-1], os.O_RDWR, 0)
+	f, err := fsys.OpenFile(dir+names[len(names)-1], os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,11 +117,11 @@ func damageCommittedFrame(t *testing.T, disk *crashfs.FS) {
 		if err := f.Sync(); err != nil {
 			t.Fatal(err)
 		}
-		damage, err := storage.VerifyWAL(disk, dir)
+		damage, err := storage.VerifyWAL(fsys, dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if slices.ContainsFunc(damage, func(d storage.Damage) bool { return !d.Tail }) {
+		if slices.ContainsFunc(damage, func(d disk.Damage) bool { return !d.Tail }) {
 			return
 		}
 		content[at] ^= 0xff

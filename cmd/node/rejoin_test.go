@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // diskOfRemovedBroker returns two log directories of a broker, whose next start must empty the directory with the given id.
@@ -39,14 +39,14 @@ func diskOfRemovedBroker(t *testing.T, decided string) *crashfs.FS {
 	return disk.Kill()
 }
 
-func emptyRemoved(t *testing.T, disk storage.FS) error {
-	n := &Node{cfg: Config{Data: []string{"/a", "/b"}}, opts: Options{FS: disk}.complete(), log: slog.New(slog.DiscardHandler)}
+func emptyRemoved(t *testing.T, fsys disk.FS) error {
+	n := &Node{cfg: Config{Data: []string{"/a", "/b"}}, opts: Options{FS: fsys}.complete(), log: slog.New(slog.DiscardHandler)}
 	return n.emptyRemovedDirectories(t.Context())
 }
 
-func namesIn(t *testing.T, disk storage.FS, path string) (names []string) {
+func namesIn(t *testing.T, fsys disk.FS, path string) (names []string) {
 	t.Helper()
-	entries, err := disk.ReadDir(path)
+	entries, err := fsys.ReadDir(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -65,7 +65,7 @@ type savedBootstrap struct {
 }
 
 // readJSON reads a state file into value. It leaves value unchanged if the file does not exist.
-func readJSON(fsys storage.FS, name string, value any) error {
+func readJSON(fsys disk.FS, name string, value any) error {
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -92,11 +92,11 @@ func readJSON(fsys storage.FS, name string, value any) error {
 }
 
 // writeJSON replaces a state file. After a crash, the file has the old or the new content.
-func writeJSON(fsys storage.FS, name string, value any) error {
+func writeJSON(fsys disk.FS, name string, value any) error {
 	return writeJSONWithMode(fsys, name, value, 0o644)
 }
 
-func writeJSONWithMode(fsys storage.FS, name string, value any, mode fs.FileMode) error {
+func writeJSONWithMode(fsys disk.FS, name string, value any, mode fs.FileMode) error {
 	content, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func writeJSONWithMode(fsys storage.FS, name string, value any, mode fs.FileMode
 }
 
 // removeFile removes a state file durably.
-func removeFile(fsys storage.FS, name string) error {
+func removeFile(fsys disk.FS, name string) error {
 	if err := fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/cmd/node"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -210,7 +210,7 @@ func examineMachine(data []string, config string, now func() time.Time) (_ *doct
 		settings = append(settings, doctor.CheckCertificates(cmp.Or(config, "environment"), cfg.CertificateConcerns(now))...)
 	}
 	memory, limited := node.MemoryLimit()
-	return doctor.ReadMachine(data, storage.OpenFileLimit(), memory, limited, now), settings, nil
+	return doctor.ReadMachine(data, disk.OpenFileLimit(), memory, limited, now), settings, nil
 }
 
 // examineCluster collects the facts about a cluster, and checks the addresses that its brokers advertise to clients.

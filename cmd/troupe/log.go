@@ -14,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -57,7 +58,7 @@ func newLogDump() *cobra.Command {
 		damaged := 0
 		unread := forEach(cmd.Context(), paths, func(path string) error {
 			shown := false
-			err := storage.Dump(storage.OSFS{}, path, storage.DumpOptions{Records: records}, func(d storage.Dumped) error {
+			err := storage.Dump(disk.OSFS{}, path, storage.DumpOptions{Records: records}, func(d storage.Dumped) error {
 				shown = true
 				if d.Damage != nil {
 					damaged++
@@ -313,21 +314,21 @@ broker uses the directory, this may just be a write in progress.`,
 }
 
 // verifyPath checks the files of the partitions at a path, and the metadata log in the directory metadata unless that is "".
-func verifyPath(path, metadata string) (damages []storage.Damage, err error) {
+func verifyPath(path, metadata string) (damages []disk.Damage, err error) {
 	if absolute, _ := filepath.Abs(path); absolute != metadata {
-		damages, err = storage.Verify(storage.OSFS{}, path)
+		damages, err = storage.Verify(disk.OSFS{}, path)
 	}
 	if err != nil {
 		return damages, err
 	}
 	if metadata == "" {
-		return append(damages, node.MissingMetadata(storage.OSFS{}, path)...), nil
+		return append(damages, node.MissingMetadata(disk.OSFS{}, path)...), nil
 	}
-	more, err := node.VerifyMetadata(storage.OSFS{}, metadata)
+	more, err := node.VerifyMetadata(disk.OSFS{}, metadata)
 	return append(damages, more...), err
 }
 
-func printDamages(out io.Writer, path string, there *logSummary, damages []storage.Damage) error {
+func printDamages(out io.Writer, path string, there *logSummary, damages []disk.Damage) error {
 	if len(damages) == 0 {
 		_, err := fmt.Fprintf(out, "%s: %s: no damage\n", path, there)
 		return err
@@ -344,7 +345,7 @@ func printDamages(out io.Writer, path string, there *logSummary, damages []stora
 	return nil
 }
 
-func newDamageJSON(d storage.Damage) damageJSON {
+func newDamageJSON(d disk.Damage) damageJSON {
 	shown := damageJSON{File: d.File, Position: d.Position, What: d.What, Tail: d.Tail}
 	if d.Offset != wire.NoOffset {
 		offset := int64(d.Offset)

@@ -14,13 +14,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 const readWrite = os.O_RDWR | os.O_CREATE
 
-func create(t *testing.T, fsys storage.FS, name string) storage.File {
+func create(t *testing.T, fsys disk.FS, name string) disk.File {
 	t.Helper()
 	f, err := fsys.OpenFile(name, readWrite, 0o644)
 	must(t, err)
@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func write(t *testing.T, f storage.File, off int64, content string) {
+func write(t *testing.T, f disk.File, off int64, content string) {
 	t.Helper()
 	if n, err := f.WriteAt([]byte(content), off); n != len(content) || err != nil {
 		t.Fatalf("WriteAt wrote %d bytes, %v; want %d", n, err, len(content))
@@ -42,7 +42,7 @@ func write(t *testing.T, f storage.File, off int64, content string) {
 }
 
 // content returns a file's bytes, or "absent".
-func content(t *testing.T, fsys storage.FS, name string) string {
+func content(t *testing.T, fsys disk.FS, name string) string {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {

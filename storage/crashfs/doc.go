@@ -36,5 +36,5 @@
 // Files of that package have no Truncate, which a log needs to remove a torn tail. CrashClone leaves each block with
 // either the synced or the last content, never with the content from a moment in between.
 //
-// Begin with fs.go, which implements storage.FS. node.go keeps the state, and crash.go chooses what is lost.
+// Begin with fs.go, which implements disk.FS. node.go keeps the state, and crash.go chooses what is lost.
 package crashfs

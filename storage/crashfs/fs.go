@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // ErrPowerOff is the error of every call after Crash, Kill, or the step that AfterStep has set.
@@ -38,7 +38,7 @@ type FS struct {
 	syncErr        error
 }
 
-var _ storage.FS = (*FS)(nil)
+var _ disk.FS = (*FS)(nil)
 
 // New returns an empty file system.
 func New() *FS { return newFS(newDir()) }
@@ -159,7 +159,7 @@ func (f *FS) set(endedNode *node, changes ...nameChange) {
 }
 
 // OpenFile opens a file.
-func (f *FS) OpenFile(name string, flag int, _ fs.FileMode) (storage.File, error) {
+func (f *FS) OpenFile(name string, flag int, _ fs.FileMode) (disk.File, error) {
 	var opened *file
 	err := f.change(func() (changed bool, err error) {
 		dir, base, err := f.parent(name)

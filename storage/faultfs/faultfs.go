@@ -1,8 +1,8 @@
-// Package faultfs adds faults to a storage.FS: it makes the n-th call of a kind fail, writes less than requested,
+// Package faultfs adds faults to a disk.FS: it makes the n-th call of a kind fail, writes less than requested,
 // limits the free space, and delays calls. With it a test can check the program's behaviour after
 // each possible failure.
 //
-//	fsys := faultfs.New(storage.OSFS{})
+//	fsys := faultfs.New(disk.OSFS{})
 //	fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Nth: 3, Err: syscall.EIO})
 //
 // The package keeps no file content. Calls that do not fail go to the file system below, which may be a crashfs.
@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Kind is a kind of file system call.
@@ -86,7 +86,7 @@ func Under(dir string) func(string) bool {
 
 // FS is a file system with faults. Many goroutines may use it.
 type FS struct {
-	below storage.FS
+	below disk.FS
 
 	mu    sync.Mutex
 	calls [kinds]int
@@ -101,10 +101,10 @@ type activeRule struct {
 	seen int
 }
 
-var _ storage.FS = (*FS)(nil)
+var _ disk.FS = (*FS)(nil)
 
 // New returns a file system without faults.
-func New(below storage.FS) *FS { return &FS{below: below, free: -1} }
+func New(below disk.FS) *FS { return &FS{below: below, free: -1} }
 
 // Fail adds a rule. If several rules match a call, all of them count it, and the first rule that makes the call fail
 // determines the error.
@@ -287,7 +287,7 @@ func (f *FS) size(name string) int64 {
 }
 
 // OpenFile opens a file.
-func (f *FS) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+func (f *FS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	if err := f.check(Open, name); err != nil {
 		return nil, err
 	}

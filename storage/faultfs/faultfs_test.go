@@ -6,12 +6,12 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 )
 
-func create(t *testing.T, fsys storage.FS, name string) storage.File {
+func create(t *testing.T, fsys disk.FS, name string) disk.File {
 	t.Helper()
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -20,7 +20,7 @@ func create(t *testing.T, fsys storage.FS, name string) storage.File {
 	return f
 }
 
-func expectFree(t *testing.T, fsys storage.FS, want int64) {
+func expectFree(t *testing.T, fsys disk.FS, want int64) {
 	t.Helper()
 	if _, free, err := fsys.Space("/"); free != want || err != nil {
 		t.Fatalf("free bytes = %d, %v; want %d", free, err, want)
@@ -32,7 +32,7 @@ func TestRuleFailsOnlyNthMatchingCall(t *testing.T) {
 	fsys.Fail(faultfs.Rule{Kind: faultfs.Sync, Match: faultfs.Base("*.log"), Nth: 2})
 	log, index := create(t, fsys, "/d/../00.log"), create(t, fsys, "00.index")
 	for i, c := range []struct {
-		f    storage.File
+		f    disk.File
 		want error
 	}{{log, nil}, {index, nil}, {log, syscall.EIO}, {log, nil}, {index, nil}} {
 		if err := c.f.Sync(); !errors.Is(err, c.want) {

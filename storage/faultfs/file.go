@@ -5,11 +5,11 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 type file struct {
-	storage.File
+	disk.File
 	fs   *FS
 	name string
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Disk disturbs the disks of this broker. Reads always work.
@@ -30,12 +30,12 @@ func (d *Disk) validate() error {
 }
 
 // FS returns the operating system's file system, with faults.
-func (i *Injector) FS() storage.FS { return i.disk }
+func (i *Injector) FS() disk.FS { return i.disk }
 
-// disk is the operating system's file system. It also remembers for each file what a power cut would lose
+// faultyDisk is the operating system's file system. It also remembers for each file what a power cut would lose
 // (power.go).
-type disk struct {
-	storage.OSFS
+type faultyDisk struct {
+	disk.OSFS
 
 	hit *atomic.Int64
 
@@ -49,14 +49,14 @@ type disk struct {
 	files map[string]*unsynced // by path: open files, and closed ones with unsynced changes
 }
 
-func newDisk(hit *atomic.Int64) *disk {
-	d := &disk{hit: hit, files: make(map[string]*unsynced)}
+func newFaultyDisk(hit *atomic.Int64) *faultyDisk {
+	d := &faultyDisk{hit: hit, files: make(map[string]*unsynced)}
 	d.faults.Store(&Disk{})
 	return d
 }
 
 // sync delays a sync, or lets it fail.
-func (d *disk) sync(name string, below func() error) error {
+func (d *faultyDisk) sync(name string, below func() error) error {
 	faults := d.faults.Load()
 	if faults.SyncDelayMillis > 0 {
 		d.hit.Add(1)
@@ -70,7 +70,7 @@ func (d *disk) sync(name string, below func() error) error {
 }
 
 // full returns ENOSPC if a call would make a file grow while the disk is full.
-func (d *disk) full(name string, grows bool) error {
+func (d *faultyDisk) full(name string, grows bool) error {
 	if !grows || !d.faults.Load().Full {
 		return nil
 	}
@@ -78,8 +78,8 @@ func (d *disk) full(name string, grows bool) error {
 	return &fs.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
 }
 
-// OpenFile implements storage.FS.
-func (d *disk) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, error) {
+// OpenFile implements disk.FS.
+func (d *faultyDisk) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	d.power.RLock()
 	defer d.power.RUnlock()
 	if flag&os.O_CREATE != 0 {
@@ -100,13 +100,13 @@ func (d *disk) OpenFile(name string, flag int, perm fs.FileMode) (storage.File, 
 	return &file{File: f, disk: d, name: name, changes: changes}, nil
 }
 
-// SyncDir implements storage.FS.
-func (d *disk) SyncDir(name string) error {
+// SyncDir implements disk.FS.
+func (d *faultyDisk) SyncDir(name string) error {
 	return d.sync(name, func() error { return d.OSFS.SyncDir(name) })
 }
 
-// Space implements storage.FS.
-func (d *disk) Space(name string) (total, free int64, err error) {
+// Space implements disk.FS.
+func (d *faultyDisk) Space(name string) (total, free int64, err error) {
 	total, free, err = d.OSFS.Space(name)
 	if err == nil && d.faults.Load().Full {
 		free = 0
@@ -116,26 +116,26 @@ func (d *disk) Space(name string) (total, free int64, err error) {
 
 // OpenVolume returns an error, so the broker syncs each file separately. After a sync of a whole volume, the type disk
 // would not know which changes a power cut can still undo.
-func (d *disk) OpenVolume(string) (storage.Volume, error) { return nil, errors.ErrUnsupported }
+func (d *faultyDisk) OpenVolume(string) (disk.Volume, error) { return nil, errors.ErrUnsupported }
 
-// Remove implements storage.FS.
-func (d *disk) Remove(name string) error {
+// Remove implements disk.FS.
+func (d *faultyDisk) Remove(name string) error {
 	d.power.RLock()
 	defer d.power.RUnlock()
 	d.forget(name)
 	return d.OSFS.Remove(name)
 }
 
-// RemoveAll implements storage.FS.
-func (d *disk) RemoveAll(name string) error {
+// RemoveAll implements disk.FS.
+func (d *faultyDisk) RemoveAll(name string) error {
 	d.power.RLock()
 	defer d.power.RUnlock()
 	d.forget(name)
 	return d.OSFS.RemoveAll(name)
 }
 
-// Rename implements storage.FS.
-func (d *disk) Rename(from, to string) error {
+// Rename implements disk.FS.
+func (d *faultyDisk) Rename(from, to string) error {
 	d.power.RLock()
 	defer d.power.RUnlock()
 	if err := d.OSFS.Rename(from, to); err != nil {
@@ -155,7 +155,7 @@ func (d *disk) Rename(from, to string) error {
 
 // forget deletes the entry of a removed or replaced file from d.files. For a directory, it deletes the entries of
 // all files in the directory.
-func (d *disk) forget(name string) {
+func (d *faultyDisk) forget(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for known := range d.files {
@@ -173,14 +173,14 @@ func pathBelow(name, dir string) (rest string, inside bool) {
 
 // file is a file that can be written.
 type file struct {
-	storage.File
+	disk.File
 
-	disk    *disk
+	disk    *faultyDisk
 	name    string
 	changes *unsynced
 }
 
-// WriteAt implements storage.File.
+// WriteAt implements disk.File.
 func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	f.disk.power.RLock()
 	defer f.disk.power.RUnlock()
@@ -197,7 +197,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Truncate implements storage.File.
+// Truncate implements disk.File.
 func (f *file) Truncate(size int64) error {
 	f.disk.power.RLock()
 	defer f.disk.power.RUnlock()
@@ -217,7 +217,7 @@ func (f *file) Truncate(size int64) error {
 	return err
 }
 
-// Sync implements storage.File.
+// Sync implements disk.File.
 func (f *file) Sync() error {
 	return f.disk.sync(f.name, func() error {
 		f.disk.power.RLock()
@@ -231,14 +231,14 @@ func (f *file) Sync() error {
 	})
 }
 
-// Close implements storage.File.
+// Close implements disk.File.
 func (f *file) Close() error {
 	f.disk.release(f.changes)
 	return f.File.Close()
 }
 
 // release deletes the entry of a closed file from d.files, unless a power cut could still undo some changes of the file.
-func (d *disk) release(changes *unsynced) {
+func (d *faultyDisk) release(changes *unsynced) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	changes.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 func injector(t *testing.T) (i *Injector, dir string) {
@@ -28,14 +28,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func create(t *testing.T, i *Injector, name string) storage.File {
+func create(t *testing.T, i *Injector, name string) disk.File {
 	t.Helper()
 	f, err := i.FS().OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	must(t, err)
 	return f
 }
 
-func write(t *testing.T, f storage.File, text []byte, at int64) {
+func write(t *testing.T, f disk.File, text []byte, at int64) {
 	t.Helper()
 	if _, err := f.WriteAt(text, at); err != nil {
 		t.Fatal(err)
@@ -152,7 +152,7 @@ func TestWrongClockAndPowerCutTakeEffectAtNextStart(t *testing.T) {
 	if next.clock.Hours() != 1 {
 		t.Errorf("error of the clock after the next start = %s, want 1h", next.clock)
 	}
-	if next.BootID() == i.BootID() && i.BootID() == storage.BootID() && i.BootID() != "" {
+	if next.BootID() == i.BootID() && i.BootID() == disk.BootID() && i.BootID() != "" {
 		t.Error("the boot id is the same after a simulated power cut, want another one")
 	}
 }

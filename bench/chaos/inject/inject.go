@@ -26,7 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Order says which faults are on. Each Order replaces the previous one, so an empty Order ends all faults.
@@ -67,7 +67,7 @@ type Injector struct {
 	ending *time.Timer // ends the faults of the current order
 
 	links *links
-	disk  *disk
+	disk  *faultyDisk
 
 	linksHit, diskHit atomic.Int64
 	self              atomic.Pointer[Counts] // only the id and the addresses of the broker
@@ -101,7 +101,7 @@ func New(directory string) (*Injector, error) {
 	i.clock = time.Duration(i.saved.ClockMillis) * time.Millisecond
 	i.self.Store(&Counts{Broker: -1})
 	i.links = newLinks(&i.linksHit)
-	i.disk = newDisk(&i.diskHit)
+	i.disk = newFaultyDisk(&i.diskHit)
 	return i, nil
 }
 
@@ -123,7 +123,7 @@ func (i *Injector) Now() time.Time {
 
 // BootID returns the id of the current boot of the machine, which changes with each simulated power cut.
 func (i *Injector) BootID() string {
-	id := storage.BootID()
+	id := disk.BootID()
 	if id != "" && i.saved.PowerCuts > 0 {
 		id += fmt.Sprintf(" after %d simulated power cuts", i.saved.PowerCuts)
 	}

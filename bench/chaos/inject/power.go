@@ -12,7 +12,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // A killed process loses nothing that it has written, because the operating system still writes its cache to the disk.
@@ -49,7 +49,7 @@ func (u *unsynced) reset() { u.changes = changes{durable: u.now, sectors: make(m
 
 // changesOf returns the changes of a file that is being opened. All open files of the same name share these changes. If the file was
 // emptied when it was opened, a power cut cannot restore the old content.
-func (d *disk) changesOf(name string, f storage.File, emptied bool) (*unsynced, error) {
+func (d *faultyDisk) changesOf(name string, f disk.File, emptied bool) (*unsynced, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name = filepath.Clean(name)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cmd/node"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 )
 
@@ -19,8 +19,8 @@ type Broker struct {
 	ID        int32 // broker id, if the brokers have joined in their order
 	Host      string
 	Config    node.Config
-	SyncDelay time.Duration               // time for each sync
-	WrapFS    func(storage.FS) storage.FS // adds faults that faultfs lacks; may be nil
+	SyncDelay time.Duration         // time for each sync
+	WrapFS    func(disk.FS) disk.FS // adds faults that faultfs lacks; may be nil
 
 	world  *World
 	mounts sync.Map // objects.Store by URL

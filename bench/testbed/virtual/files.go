@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing/synctest"
 
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Files is a copy of a data directory, with the contents by their paths in it.
@@ -18,7 +18,7 @@ type Files map[string][]byte
 func IsDirectory(name string) bool { return name == "" || strings.HasSuffix(name, "/") }
 
 // Disk returns the file system of the machine, without faults. It is valid until the next start, kill or power cut.
-func (b *Broker) Disk() storage.FS {
+func (b *Broker) Disk() disk.FS {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.disk
@@ -34,9 +34,9 @@ func (b *Broker) Copy(data string) Files {
 	return files
 }
 
-func (files Files) read(disk storage.FS, data, name string) error {
+func (files Files) read(fsys disk.FS, data, name string) error {
 	if !IsDirectory(name) {
-		f, err := disk.OpenFile(path.Join(data, name), os.O_RDONLY, 0)
+		f, err := fsys.OpenFile(path.Join(data, name), os.O_RDONLY, 0)
 		if err != nil {
 			return err
 		}
@@ -44,13 +44,13 @@ func (files Files) read(disk storage.FS, data, name string) error {
 		return errors.Join(err, f.Close())
 	}
 	files[name] = nil
-	entries, err := disk.ReadDir(path.Join(data, name))
+	entries, err := fsys.ReadDir(path.Join(data, name))
 	for _, e := range entries {
 		child := name + e.Name()
 		if e.IsDir() {
 			child += "/"
 		}
-		err = errors.Join(err, files.read(disk, data, child))
+		err = errors.Join(err, files.read(fsys, data, child))
 	}
 	return err
 }
@@ -76,8 +76,8 @@ func (b *Broker) Restore(data string, files Files) {
 	}
 }
 
-func writeFile(disk storage.FS, name string, content []byte) error {
-	f, err := disk.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+func writeFile(fsys disk.FS, name string, content []byte) error {
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}

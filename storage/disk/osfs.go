@@ -1,11 +1,10 @@
-package storage
+package disk
 
 import (
 	"errors"
 	"io"
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
 )
 
@@ -33,7 +32,7 @@ func (OSFS) Rename(from, to string) error { return os.Rename(from, to) }
 // MkdirAll implements FS.
 func (OSFS) MkdirAll(name string, perm fs.FileMode) error { return os.MkdirAll(name, perm) }
 
-// Chmod implements permissionFS.
+// Chmod implements PermissionFS.
 func (OSFS) Chmod(name string, mode fs.FileMode) error { return os.Chmod(name, mode) }
 
 // ReadDir implements FS.
@@ -53,7 +52,7 @@ func (OSFS) SyncDir(name string) error {
 
 // Lock implements FS.
 func (OSFS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, filePerm)
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, FilePerm)
 	if err != nil {
 		return nil, err
 	}
@@ -67,13 +66,13 @@ func (OSFS) Lock(name string) (io.Closer, error) {
 // Space implements FS.
 func (OSFS) Space(name string) (total, free int64, err error) { return volumeSpace(name) }
 
-// Disk implements diskFS.
+// Disk implements DeviceFS.
 func (OSFS) Disk(name string) (device uint64, size, free int64, err error) { return diskOf(name) }
 
-// Mount implements mountFS.
+// Mount implements MountFS.
 func (OSFS) Mount(name string) string { return mountOf(name) }
 
-// OpenVolume implements volumeFS.
+// OpenVolume implements VolumeFS.
 func (OSFS) OpenVolume(name string) (Volume, error) { return openVolume(name) }
 
 // osFile adapts an os.File to File.
@@ -98,41 +97,3 @@ func (f *osFile) Modified() (time.Time, error) {
 }
 
 func (f *osFile) Descriptor() (uintptr, bool) { return f.Fd(), true }
-
-// Volume is a mounted file system that can be synced as a whole, with one call instead of one for each file.
-type Volume interface {
-	// Sync makes everything durable that was written to the volume before the call. If the kernel could not write a
-	// part of the volume's data to the disk since the last call, Sync returns an error.
-	Sync() error
-	Close() error
-}
-
-// volumeFS is an FS that can sync volumes. OpenVolume returns errors.ErrUnsupported if a sync of the volume is not as
-// safe as a sync of each file: see syncsWhole.
-type volumeFS interface {
-	OpenVolume(name string) (Volume, error)
-}
-
-// mountFS is an FS that can identify the mount of a volume. Mount returns the id of the mount that holds a file. If the
-// id has changed, the volume was mounted again, and unsynced data may be lost. Mount returns "" if the id is unknown.
-type mountFS interface {
-	Mount(name string) string
-}
-
-// diskFS is an FS that can identify the file system of a file: see Dir.Disk.
-type diskFS interface {
-	Disk(name string) (device uint64, size, free int64, err error)
-}
-
-// IsOutOfDescriptors returns whether err means too many open files. Such an error is not a fault of the disk.
-func IsOutOfDescriptors(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
-
-// isTemporary returns whether a failed operation may be retried, because no written data was lost.
-func isTemporary(err error) bool { return IsFull(err) || IsOutOfDescriptors(err) }
-
-// IsFull returns whether err means a volume without free space, which is a temporary state and not a broken disk.
-func IsFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}

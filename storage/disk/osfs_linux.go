@@ -1,4 +1,4 @@
-package storage
+package disk
 
 import (
 	"errors"
@@ -19,7 +19,7 @@ func syncData(f *os.File) error {
 	}
 }
 
-// Preallocate implements preallocator, but only for ext4. XFS allocates blocks in advance by itself, and Btrfs would stop compressing the file.
+// Preallocate implements Preallocator, but only for ext4. XFS allocates blocks in advance by itself, and Btrfs would stop compressing the file.
 func (f *osFile) Preallocate(from, to, keepFree int64) {
 	var stat unix.Statfs_t
 	fd := int(f.Fd())

@@ -1,9 +1,15 @@
-package storage
+package disk
 
 import (
 	"io"
 	"io/fs"
 	"time"
+)
+
+// The permissions of files and directories that have no secrets.
+const (
+	FilePerm fs.FileMode = 0o644
+	DirPerm  fs.FileMode = 0o755
 )
 
 // FS is the interface to the file system. OSFS is the real one. Tests run a whole broker on a file system that loses
