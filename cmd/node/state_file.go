@@ -93,7 +93,7 @@ func readJSON(fsys disk.FS, name string, value any) error {
 
 // writeJSON replaces a state file. After a crash, the file has the old or the new content.
 func writeJSON(fsys disk.FS, name string, value any) error {
-	return writeJSONWithMode(fsys, name, value, 0o644)
+	return writeJSONWithMode(fsys, name, value, disk.FilePerm)
 }
 
 func writeJSONWithMode(fsys disk.FS, name string, value any, mode fs.FileMode) error {
@@ -101,22 +101,7 @@ func writeJSONWithMode(fsys disk.FS, name string, value any, mode fs.FileMode) e
 	if err != nil {
 		return err
 	}
-	tmp := name + ".tmp"
-	f, err := fsys.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC, mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(append(content, '\n'), 0)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	if err := fsys.Rename(tmp, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(filepath.Dir(name))
+	return disk.ReplaceFile(fsys, name, append(content, '\n'), mode, disk.Durably)
 }
 
 // removeFile removes a state file durably.
