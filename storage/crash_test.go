@@ -365,3 +365,10 @@ func TestKillAtAnyStepKeepsAppendedRecords(t *testing.T) {
 		left.kill(t)
 	}
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,6 +1,6 @@
-// Package storage keeps two kinds of logs on disks, and recovers them after a crash. Each replica of a partition has an
-// append-only log of record batches, with retention and compaction. The cluster's metadata is in a write-ahead log
-// (WAL). The rules of replication are in the packages of the directory cluster.
+// Package storage keeps the logs of partitions on disks, and recovers them after a crash. Each replica of a partition has
+// an append-only log of record batches, with retention and compaction. The cluster's metadata has another kind of log, in
+// package wal. The rules of replication are in the packages of the directory cluster.
 //
 //	log directory (Dir: one lock, one disk; the first failed write takes it offline)
 //	  meta.json  .lock  recovery-point-offset-checkpoint ...
@@ -63,6 +63,6 @@
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
 // move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.
-// The WAL (wal.go) is independent of these files. Package disk is the interface to the disk. For tests, package crashfs
-// simulates power cuts, and package faultfs makes calls fail.
+// Package disk is the interface to the file system. For tests, package crashfs simulates power cuts, and package faultfs
+// makes calls fail.
 package storage

@@ -7,8 +7,8 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -21,7 +21,7 @@ func BenchmarkBalanceMillionPartitions(b *testing.B) {
 		b.Fatal(err)
 	}
 	cfg := controllerTestConfig(disk)
-	cfg.wal, cfg.snapshotBytes, cfg.static = storage.DefaultWALConfig(), 1<<30, map[string]string{"balance.settle.ms": "0"}
+	cfg.wal, cfg.snapshotBytes, cfg.static = wal.DefaultConfig(), 1<<30, map[string]string{"balance.settle.ms": "0"}
 	r := startController(b, cfg)
 	defer r.stop()
 	do := func(command metadata.Command) {

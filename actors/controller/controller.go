@@ -15,8 +15,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -127,7 +127,7 @@ type controllerConfig struct {
 	broker       *actor.PID // broker actor, which receives every new image
 	fs           disk.FS
 	dir          string // directory of the metadata log
-	wal          storage.WALConfig
+	wal          wal.Config
 	foundCluster bool                                             // if the log is blank, this broker founds a new cluster
 	join         bool                                             // if the log is blank, this broker copies the log of other brokers
 	cluster      string                                           // id of the broker's cluster, for the error message about a blank log

@@ -24,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -105,7 +106,7 @@ var testSystem = sync.OnceValue(func() *system.System {
 
 func controllerTestConfig(fsys disk.FS) controllerConfig {
 	return controllerConfig{
-		raftID: 7, self: 1, fs: fsys, dir: "/data/" + metadataLogDir, wal: storage.WALConfig{SegmentBytes: 600},
+		raftID: 7, self: 1, fs: fsys, dir: "/data/" + metadataLogDir, wal: wal.Config{SegmentBytes: 600},
 		positions:    loadPositions(crashfs.New(), "/data", storage.Identity{}),
 		foundCluster: true, snapshotBytes: 1500, logger: slog.New(slog.DiscardHandler),
 		applyEntries: (*applyEntries).apply, noteLeader: func(wire.BrokerID) {},
@@ -301,7 +302,7 @@ func TestAnsweredCommandsSurviveAPowerCut(t *testing.T) {
 func TestControllerWritesQueuedCommandsInFewSyncs(t *testing.T) {
 	fsys := faultfs.New(dataDisk(t))
 	cfg := controllerTestConfig(fsys)
-	cfg.snapshotBytes, cfg.wal = 1<<20, storage.DefaultWALConfig()
+	cfg.snapshotBytes, cfg.wal = 1<<20, wal.DefaultConfig()
 	r := startController(t, cfg)
 	defer r.stop()
 	if _, err := r.ask(countFeatures{}); err != nil {
@@ -499,7 +500,7 @@ func TestControllerStopsOnEntryThatContradictsItsImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.stop()
-	w, state, err := storage.OpenWAL(disk, "/data/"+metadataLogDir, storage.DefaultWALConfig())
+	w, state, err := wal.Open(disk, "/data/"+metadataLogDir, wal.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -511,7 +512,7 @@ func TestControllerStopsOnEntryThatContradictsItsImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(w.Append(nil, []storage.WALEntry{{Index: last.Index + 1, Term: last.Term, Data: wrong}}), w.Close()); err != nil {
+	if err := errors.Join(w.Append(nil, []wal.Entry{{Index: last.Index + 1, Term: last.Term, Data: wrong}}), w.Close()); err != nil {
 		t.Fatal(err)
 	}
 	r = startController(t, controllerTestConfig(disk))
@@ -551,9 +552,9 @@ func TestControllerReportsDamagedLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	r = startController(t, controllerTestConfig(disk))
-	var damage *storage.WALDamage
+	var damage *wal.DamageError
 	if err := <-r.failed; !errors.As(err, &damage) {
-		t.Fatalf("failure of the controller = %v, want a *storage.WALDamage", err)
+		t.Fatalf("failure of the controller = %v, want a *wal.DamageError", err)
 	}
 	<-r.stopped
 }
@@ -573,7 +574,7 @@ func BenchmarkControllerStart(b *testing.B) {
 	for _, kind := range []string{"founding", "restart"} {
 		b.Run(kind, func(b *testing.B) {
 			cfg := controllerTestConfig(disk.OSFS{})
-			cfg.dir, cfg.wal, cfg.snapshotBytes = b.TempDir()+"/log", storage.DefaultWALConfig(), defaultSnapshotBytes
+			cfg.dir, cfg.wal, cfg.snapshotBytes = b.TempDir()+"/log", wal.DefaultConfig(), defaultSnapshotBytes
 			_ = testSystem()
 			for i := 0; b.Loop(); i++ {
 				if kind == "founding" {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -222,15 +222,15 @@ func writeLog(fsys disk.FS, dir string, hardState *raftpb.HardState, log *raftpb
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	wal, _, err := storage.OpenWAL(fsys, dir, storage.DefaultWALConfig())
+	w, _, err := wal.Open(fsys, dir, wal.DefaultConfig())
 	if err != nil {
 		return err
 	}
 	at := log.GetSnapshot().GetMetadata()
-	if err = wal.InstallSnapshot(state, storage.WALSnapshot{Index: at.GetIndex(), Term: at.GetTerm(), Data: snapshot}); err == nil {
-		err = wal.Append(nil, entries)
+	if err = w.InstallSnapshot(state, wal.Snapshot{Index: at.GetIndex(), Term: at.GetTerm(), Data: snapshot}); err == nil {
+		err = w.Append(nil, entries)
 	}
-	return errors.Join(err, wal.Close())
+	return errors.Join(err, w.Close())
 }
 
 // tell sends another broker the positions, and returns whether the link has accepted the message.

@@ -5,7 +5,7 @@ import (
 	raftpb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -108,7 +108,7 @@ type raftTick struct{}
 
 // walOpened has the content of the metadata log that was opened, or the error if it could not be opened.
 type walOpened struct {
-	state storage.WALState
+	state wal.State
 	err   error
 }
 

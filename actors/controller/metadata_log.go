@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // metadataLog is the actor that writes the metadata log to disk. It does this work for its parent, the controller actor, so that the
@@ -24,7 +24,7 @@ type metadataLog struct {
 	cfg    controllerConfig
 	logger *slog.Logger
 
-	wal      *storage.WAL      // nil before the log is open, and after a failure
+	wal      *wal.WAL          // nil before the log is open, and after a failure
 	queue    []*raftpb.Message // appends for the next sync
 	flushing bool              // a flushWAL is in the mailbox
 
@@ -59,12 +59,12 @@ func (l *metadataLog) Receive(ctx actor.Context) {
 }
 
 func (l *metadataLog) onStarted(ctx actor.Context) {
-	wal, state, err := storage.OpenWAL(l.cfg.fs, l.cfg.dir, l.cfg.wal)
+	w, state, err := wal.Open(l.cfg.fs, l.cfg.dir, l.cfg.wal)
 	if err != nil {
 		ctx.Send(ctx.Parent(), &walOpened{err: err})
 		return
 	}
-	l.wal = wal
+	l.wal = w
 	if state.IsBlank() {
 		if state, err = l.initialize(); err != nil {
 			ctx.Send(ctx.Parent(), &walOpened{err: err})
@@ -86,7 +86,7 @@ var errBlankLog = errors.New("if another directory contains " + metadataLogDir +
 
 // initialize writes the first content of a blank log, if this broker founds or joins a cluster. If the broker belongs
 // to a cluster already, a blank log means that entries and votes are lost. In that case, initialize returns an error.
-func (l *metadataLog) initialize() (storage.WALState, error) {
+func (l *metadataLog) initialize() (wal.State, error) {
 	// If this broker remembers a log with its raft id, the controller actor finds the blank log short, and does not use it.
 	lost := l.cfg.others && l.cfg.positions.of(l.cfg.self).RaftID == l.cfg.raftID
 	switch {
@@ -95,23 +95,23 @@ func (l *metadataLog) initialize() (storage.WALState, error) {
 	case l.cfg.join || lost: // after this write, the log is no longer blank when the broker starts again
 		mark, err := proto.Marshal(&raftpb.HardState{Commit: proto.Uint64(0)})
 		if err != nil {
-			return storage.WALState{}, err
+			return wal.State{}, err
 		}
-		return storage.WALState{HardState: mark}, l.wal.Append(mark, nil)
+		return wal.State{HardState: mark}, l.wal.Append(mark, nil)
 	}
-	return storage.WALState{}, fmt.Errorf("%s holds no metadata of cluster %s: %w", filepath.Dir(l.cfg.dir), l.cfg.cluster, errBlankLog)
+	return wal.State{}, fmt.Errorf("%s holds no metadata of cluster %s: %w", filepath.Dir(l.cfg.dir), l.cfg.cluster, errBlankLog)
 }
 
 // foundCluster makes this broker the only voter of a new cluster. The log begins with a snapshot of an empty metadata
 // image.
-func (l *metadataLog) foundCluster() (state storage.WALState, err error) {
+func (l *metadataLog) foundCluster() (state wal.State, err error) {
 	const first = 1
 	confState := &raftpb.ConfState{Voters: []uint64{l.cfg.raftID}}
 	hardState, snapshot, err := oneVoter(metadata.NewImage(), confState, first, first)
 	if err != nil {
 		return state, err
 	}
-	state = storage.WALState{HardState: hardState, Snapshot: storage.WALSnapshot{Index: first, Term: first, Data: snapshot}}
+	state = wal.State{HardState: hardState, Snapshot: wal.Snapshot{Index: first, Term: first, Data: snapshot}}
 	return state, l.wal.InstallSnapshot(state.HardState, state.Snapshot)
 }
 
@@ -135,7 +135,7 @@ func (l *metadataLog) onFlush(ctx actor.Context) {
 	}
 	messages := l.queue
 	l.queue = nil
-	var entries []storage.WALEntry
+	var entries []wal.Entry
 	for _, m := range messages {
 		if m.GetTerm() != 0 || m.GetVote() != 0 || m.GetCommit() != 0 {
 			l.hardState = &raftpb.HardState{
@@ -164,7 +164,7 @@ func (l *metadataLog) onFlush(ctx actor.Context) {
 
 // write writes the entries and the hard state, and syncs them. It writes nothing if only the commit index has changed.
 // The new commit index is then written with the next entries, and a crash before that write may lose it.
-func (l *metadataLog) write(entries []storage.WALEntry) error {
+func (l *metadataLog) write(entries []wal.Entry) error {
 	if len(entries) == 0 && !raft.MustSync(l.hardState, l.written, 0) {
 		return nil
 	}
@@ -209,7 +209,7 @@ func (l *metadataLog) install(snapshot *raftpb.Snapshot) error {
 	}
 	l.snapshot = snapshot.GetMetadata().GetIndex()
 	l.written = l.hardState
-	return l.wal.InstallSnapshot(hardState, storage.WALSnapshot{Index: l.snapshot, Term: snapshot.GetMetadata().GetTerm(), Data: data})
+	return l.wal.InstallSnapshot(hardState, wal.Snapshot{Index: l.snapshot, Term: snapshot.GetMetadata().GetTerm(), Data: data})
 }
 
 func (l *metadataLog) marshalHardState() ([]byte, error) {
@@ -222,7 +222,7 @@ func (l *metadataLog) marshalHardState() ([]byte, error) {
 
 // appendWALEntries adds raft entries to those that are about to be written. The added entries replace all entries from
 // their first index on.
-func appendWALEntries(entries []storage.WALEntry, added []*raftpb.Entry) ([]storage.WALEntry, error) {
+func appendWALEntries(entries []wal.Entry, added []*raftpb.Entry) ([]wal.Entry, error) {
 	if n := len(entries); n > 0 && len(added) > 0 {
 		first := entries[0].Index
 		entries = entries[:max(added[0].GetIndex(), first)-first]
@@ -232,7 +232,7 @@ func appendWALEntries(entries []storage.WALEntry, added []*raftpb.Entry) ([]stor
 		if err != nil {
 			return nil, fmt.Errorf("encode entry %d: %w", e.GetIndex(), err)
 		}
-		entries = append(entries, storage.WALEntry{Index: e.GetIndex(), Term: e.GetTerm(), Data: data})
+		entries = append(entries, wal.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Data: data})
 	}
 	return entries, nil
 }
@@ -246,7 +246,7 @@ func (l *metadataLog) onSaveSnapshot(ctx actor.Context, msg *saveSnapshot) {
 	if index > l.snapshot { // otherwise a later snapshot from the leader is already installed
 		data, err := proto.Marshal(msg.snapshot)
 		if err == nil {
-			err = l.wal.SaveSnapshot(storage.WALSnapshot{Index: index, Term: msg.snapshot.GetMetadata().GetTerm(), Data: data})
+			err = l.wal.SaveSnapshot(wal.Snapshot{Index: index, Term: msg.snapshot.GetMetadata().GetTerm(), Data: data})
 		}
 		if err != nil {
 			l.fail(ctx, err)

@@ -11,10 +11,10 @@ import (
 	raftpb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // metadataLogRun is a metadataLog actor under test. A logParent takes the place of the controller.
@@ -40,7 +40,7 @@ func (p *logParent) Receive(ctx actor.Context) {
 	}
 }
 
-func startMetadataLog(t testing.TB, fsys disk.FS) (*metadataLogRun, storage.WALState) {
+func startMetadataLog(t testing.TB, fsys disk.FS) (*metadataLogRun, wal.State) {
 	t.Helper()
 	r := &metadataLogRun{t: t, messages: make(chan any, 100)}
 	cfg := controllerTestConfig(fsys)
@@ -89,7 +89,7 @@ func raftEntries(index, term uint64, names string) (entries []*raftpb.Entry) {
 }
 
 // entryNames returns the data of the entries, separated by spaces.
-func entryNames(t testing.TB, entries []storage.WALEntry) string {
+func entryNames(t testing.TB, entries []wal.Entry) string {
 	t.Helper()
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
@@ -104,7 +104,7 @@ func entryNames(t testing.TB, entries []storage.WALEntry) string {
 
 // stateAfterPowerCut returns what the log contains after a power cut. It tries ten power cuts that lose different
 // unsynced writes. The log must be readable after each of them.
-func stateAfterPowerCut(t testing.TB, disk *crashfs.FS) (storage.WALState, *raftpb.HardState) {
+func stateAfterPowerCut(t testing.TB, disk *crashfs.FS) (wal.State, *raftpb.HardState) {
 	t.Helper()
 	for seed := range uint64(10) {
 		r, state := startMetadataLog(t, disk.Crash(newRand(seed)))

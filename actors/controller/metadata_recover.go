@@ -16,6 +16,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -110,7 +111,7 @@ func saveRecoveryEpoch(dirs []*storage.Dir, image *metadata.Image) error {
 // offlineLog is the metadata log of a stopped broker, with the image that results from all its entries. The entries
 // after the commit index are included.
 type offlineLog struct {
-	wal         *storage.WAL
+	wal         *wal.WAL
 	identity    storage.Identity
 	image       *metadata.Image
 	confState   *raftpb.ConfState // voters and learners
@@ -122,13 +123,13 @@ type offlineLog struct {
 
 // openOffline opens the metadata log in a log directory and replays its entries.
 func openOffline(fsys disk.FS, dir *storage.Dir) (*offlineLog, error) {
-	wal, state, err := storage.OpenWAL(fsys, filepath.Join(dir.Path(), metadataLogDir), storage.DefaultWALConfig())
+	w, state, err := wal.Open(fsys, filepath.Join(dir.Path(), metadataLogDir), wal.DefaultConfig())
 	if err != nil {
 		return nil, err
 	}
-	log := &offlineLog{wal: wal, identity: dir.Identity()}
+	log := &offlineLog{wal: w, identity: dir.Identity()}
 	if err := log.replay(&state); err != nil {
-		return nil, errors.Join(err, wal.Close())
+		return nil, errors.Join(err, w.Close())
 	}
 	return log, nil
 }
@@ -137,7 +138,7 @@ func openOffline(fsys disk.FS, dir *storage.Dir) (*offlineLog, error) {
 var ErrEmptyLog = errors.New("the metadata log is empty: its files were removed, or this broker was never a voter or learner")
 
 // replay computes the image from the snapshot and all entries, as a controller would if all entries were committed.
-func (l *offlineLog) replay(state *storage.WALState) error {
+func (l *offlineLog) replay(state *wal.State) error {
 	if state.Snapshot.Index == 0 {
 		return ErrEmptyLog
 	}
@@ -225,7 +226,7 @@ func (l *offlineLog) replaceVoters(target RecoveryTarget) error {
 	if err != nil {
 		return err
 	}
-	return l.wal.InstallSnapshot(hardState, storage.WALSnapshot{Index: l.index, Term: l.term, Data: snapshot})
+	return l.wal.InstallSnapshot(hardState, wal.Snapshot{Index: l.index, Term: l.term, Data: snapshot})
 }
 
 // oneVoter returns the hard state and the snapshot with which a metadata log with one voter begins.

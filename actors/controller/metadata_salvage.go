@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // SurveySalvage describes the readable part of a damaged metadata log, as SurveyMetadata describes an intact log. path is
@@ -34,7 +35,7 @@ func RecoverSalvage(fsys disk.FS, dirs []*storage.Dir, path string, target Recov
 		return MetadataSurvey{}, err
 	}
 	inUse := filepath.Join(dirs[0].Path(), metadataLogDir)
-	if log.wal, _, err = storage.OpenWAL(fsys, inUse, storage.DefaultWALConfig()); err != nil {
+	if log.wal, _, err = wal.Open(fsys, inUse, wal.DefaultConfig()); err != nil {
 		return MetadataSurvey{}, err
 	}
 	return log.recover(dirs, target)
@@ -43,7 +44,7 @@ func RecoverSalvage(fsys disk.FS, dirs []*storage.Dir, path string, target Recov
 // salvage reads the readable part of a damaged log. If committed entries are lost, it lowers the commit index to the
 // last readable entry.
 func salvage(fsys disk.FS, dir *storage.Dir, path string) (*offlineLog, error) {
-	state, err := storage.SalvageWAL(fsys, path)
+	state, err := wal.Salvage(fsys, path)
 	if err != nil {
 		return nil, err
 	}

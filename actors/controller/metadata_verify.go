@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -25,12 +26,12 @@ func VerifyMetadata(fsys disk.FS, path string) ([]disk.Damage, error) {
 	if err == nil && filepath.Base(path) == metadataLogDir { // otherwise the log is a copy, or was set aside
 		confirmed = loadPositions(fsys, filepath.Dir(path), identity).of(identity.BrokerID)
 	}
-	found, err := storage.VerifyWAL(fsys, path)
+	found, err := wal.Verify(fsys, path)
 	if err != nil || confirmed.LastIndex == 0 || slices.ContainsFunc(found, func(d disk.Damage) bool { return !d.Tail }) {
 		return found, err
 	}
 	own := wire.MetadataPosition{RaftID: identity.RaftID}
-	if state, err := storage.SalvageWAL(fsys, path); err == nil { // a blank log has no snapshot, which is an error here
+	if state, err := wal.Salvage(fsys, path); err == nil { // a blank log has no snapshot, which is an error here
 		var hardState raftpb.HardState
 		if err := proto.Unmarshal(state.HardState, &hardState); err != nil {
 			return found, fmt.Errorf("read the hard state of the metadata log: %w", err)
@@ -59,11 +60,11 @@ func MissingMetadata(fsys disk.FS, dir string) []disk.Damage {
 	return []disk.Damage{{File: path, Offset: wire.NoOffset, What: "the metadata log is missing, according to " + ownWitness}}
 }
 
-// checkComplete returns a *storage.WALDamage if the log does not reach as far as its broker remembers.
+// checkComplete returns a *wal.DamageError if the log does not reach as far as its broker remembers.
 func (l *offlineLog) checkComplete(fsys disk.FS, dir string) error {
 	own := wire.MetadataPosition{RaftID: l.identity.RaftID, Term: l.latest, LastTerm: l.term, LastIndex: l.index}
 	if confirmed := loadPositions(fsys, dir, l.identity).of(l.identity.BrokerID); metadata.WentBack(own, confirmed) {
-		return &storage.WALDamage{File: filepath.Join(dir, metadataLogDir), Reason: describeLoss(own, confirmed, ownWitness)}
+		return &wal.DamageError{File: filepath.Join(dir, metadataLogDir), Reason: describeLoss(own, confirmed, ownWitness)}
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // onWALOpened starts the raft node with the content of the log, and sends the metadata image to the broker actor.
@@ -75,7 +75,7 @@ func (c *controller) campaignIfAlone(ctx actor.Context) {
 }
 
 // restore creates the raft node, its storage and the image from the content of the log.
-func (c *controller) restore(state *storage.WALState) error {
+func (c *controller) restore(state *wal.State) error {
 	var hardState raftpb.HardState
 	if err := proto.Unmarshal(state.HardState, &hardState); err != nil {
 		return fmt.Errorf("read the hard state of the metadata log: %w", err)
@@ -127,7 +127,7 @@ func (c *controller) restore(state *storage.WALState) error {
 }
 
 // restoreSnapshot loads the snapshot on disk. A broker that was never a voter or learner has none.
-func (c *controller) restoreSnapshot(from *storage.WALSnapshot) error {
+func (c *controller) restoreSnapshot(from *wal.Snapshot) error {
 	if from.Index == 0 {
 		return nil
 	}

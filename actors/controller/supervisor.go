@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -140,7 +141,7 @@ func (s *Supervisor) Start(ctx actor.Context) {
 	dir := s.Dirs[0]
 	cfg := controllerConfig{
 		raftID: s.raftID.Load(), self: s.Sys.Self, broker: ctx.Self(),
-		fs: s.FS, dir: filepath.Join(dir.Path(), metadataLogDir), wal: storage.DefaultWALConfig(),
+		fs: s.FS, dir: filepath.Join(dir.Path(), metadataLogDir), wal: wal.DefaultConfig(),
 		foundCluster: s.ClusterID != "", join: s.Join || s.refill, cluster: dir.Identity().ClusterID, static: s.Static,
 		quorum: s.Quorum, reports: s.Reports, known: s.Sys.Image.Load().Image, snapshotBytes: defaultSnapshotBytes, keepBytes: defaultKeepBytes,
 		now: s.Sys.Now, newTopicID: NewTopicID, logger: s.Sys.Logger, full: s.wasFull,
@@ -203,7 +204,7 @@ func (s *Supervisor) onStopped(ctx actor.Context, stopping bool) {
 		s.respawn(ctx, fullDiskPause)
 		return
 	}
-	if errors.As(s.last, new(*storage.WALDamage)) {
+	if errors.As(s.last, new(*wal.DamageError)) {
 		if s.Sys.Peers == nil || s.Alone {
 			s.Sys.Fail(fmt.Errorf("%w: %w; if the cluster has other brokers, start this one with --join; otherwise restore %s, "+
 				"or run 'troupe cluster recover --data %s' to continue with what can be read",

@@ -13,8 +13,8 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -76,7 +76,7 @@ func startVoters(t *testing.T, n uint64) *voters {
 	}
 	for _, id := range ids {
 		v.disks[id] = dataDisk(t)
-		w, _, err := storage.OpenWAL(v.disks[id], "/data/"+metadataLogDir, storage.DefaultWALConfig())
+		w, _, err := wal.Open(v.disks[id], "/data/"+metadataLogDir, wal.DefaultConfig())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func startVoters(t *testing.T, n uint64) *voters {
 			Data:     metadata.NewImage().EncodeSnapshot(),
 			Metadata: &raftpb.SnapshotMetadata{Index: one, Term: one, ConfState: &raftpb.ConfState{Voters: ids}},
 		})
-		err = errors.Join(err1, err2, w.InstallSnapshot(hardState, storage.WALSnapshot{Index: 1, Term: 1, Data: snapshot}), w.Close())
+		err = errors.Join(err1, err2, w.InstallSnapshot(hardState, wal.Snapshot{Index: 1, Term: 1, Data: snapshot}), w.Close())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -51,8 +51,9 @@ var mayImport = map[string][]string{
 	"wire/jsonl":             {"wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
-	"storage":                         {"wire", "wire/record", "storage/disk"},
+	"storage":                         {"wire", "wire/record", "storage/disk", "storage/wal"},
 	"storage/disk":                    {"wire"},
+	"storage/wal":                     {"wire", "storage/disk"},
 	"storage/crashfs":                 {"storage/disk"},
 	"storage/faultfs":                 {"storage/disk"},
 	"storage/objects":                 {"wire"},
@@ -96,7 +97,7 @@ var mayImport = map[string][]string{
 	"actors/system":      {"wire", "wire/peer", "cluster/metadata", "cluster/recording"},
 	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/mirror", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
 	"actors/share":       {"wire", "cluster/recording", "cluster/share", "cluster/metadata", "actors/system", "actors/replica", "actors/coordinator"},
-	"actors/controller":  {"wire", "wire/peer", "storage", "storage/disk", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
+	"actors/controller":  {"wire", "wire/peer", "storage", "storage/disk", "storage/wal", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
@@ -128,11 +129,11 @@ var mayImport = map[string][]string{
 	"cmd/logs":       {},
 	"cmd/node": {
 		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/schema", "wire/throttle",
-		"storage", "storage/disk", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
+		"storage", "storage/disk", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/bootstrap"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -129,7 +130,7 @@ func (r *Recovery) survey() error {
 	switch _, noCopy := r.opts.FS.Stat(r.logName(r.mark.KeptAs)); {
 	case r.Interrupted && noCopy == nil: // the earlier recovery has renamed the damaged log, but not completed the new one
 		r.salvaged = r.logName(r.mark.KeptAs)
-	case errors.As(err, new(*storage.WALDamage)):
+	case errors.As(err, new(*wal.DamageError)):
 		r.salvaged = inUse
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s has no metadata ("+metadataLogDir+"): give the --data directories in the same order as for the command \"troupe broker\"; "+
@@ -301,7 +302,7 @@ func (r *Recovery) keep(as string) error {
 	inUse := r.logName(metadataLogDir)
 	switch r.salvaged {
 	case "":
-		return storage.CopyWAL(r.opts.FS, inUse, as)
+		return wal.Copy(r.opts.FS, inUse, as)
 	case inUse:
 		if err := r.opts.FS.Rename(inUse, as); err != nil {
 			return err

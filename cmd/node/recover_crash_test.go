@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
@@ -117,7 +118,7 @@ func damageCommittedFrame(t *testing.T, fsys *crashfs.FS) {
 		if err := f.Sync(); err != nil {
 			t.Fatal(err)
 		}
-		damage, err := storage.VerifyWAL(fsys, dir)
+		damage, err := wal.Verify(fsys, dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -199,7 +200,7 @@ func expectRecovered(t *testing.T, disk *crashfs.FS, before *node.Recovery) {
 	if len(kept) != 1 {
 		t.Fatalf("files after the recovery = %v, want one old log", namesIn(t, disk, "/a", ""))
 	}
-	if damage, err := storage.VerifyWAL(disk, "/a/"+kept[0]); err != nil || len(damage) > 0 != (before.Damage != nil) {
+	if damage, err := wal.Verify(disk, "/a/"+kept[0]); err != nil || len(damage) > 0 != (before.Damage != nil) {
 		t.Fatalf("damage of the old log = %v, %v; want damage only if the log was damaged before the recovery (%v)", damage, err, before.Damage)
 	}
 }

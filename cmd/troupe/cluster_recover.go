@@ -16,7 +16,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cmd/input"
 	"github.com/troupe-mq/troupe/cmd/node"
-	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
 )
@@ -198,7 +198,7 @@ func newRecoveryJSON(recovery *node.Recovery) recoveryJSON {
 	if recovery.NewCluster {
 		shown.LeftBehind = found.Uploaded
 	}
-	var damage *storage.WALDamage
+	var damage *wal.DamageError
 	if errors.As(recovery.Damage, &damage) {
 		shown.Damage = fmt.Sprintf("%s at byte %d: %s", damage.File, damage.Position, damage.Reason)
 	}

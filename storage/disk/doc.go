@@ -1,6 +1,6 @@
 // Package disk is the broker's interface to the file system. The logs of partitions (package storage), the metadata log
-// and the broker's state files all use it. So tests can replace the disk of a whole broker: package crashfs simulates
-// power cuts, and package faultfs makes calls fail.
+// (package wal) and the broker's state files all use it. So tests can replace the disk of a whole broker: package crashfs
+// simulates power cuts, and package faultfs makes calls fail.
 //
 //	fs.go         the interfaces FS and File; begin here
 //	optional.go   further methods that an FS or a File may have

@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"bytes"
@@ -27,6 +27,8 @@ const (
 	walSnapshotHeaderBytes = 8 + 4 + 4 + 8 + 8 + 8 // magic, version, checksum, index, term, length
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // The items of a frame.
 const (
 	walHardState    = 1
@@ -47,7 +49,7 @@ type walFrame struct {
 	hardState []byte // Raft's term, vote and commit index; nil: unchanged
 	snapshots []walSnapshotID
 	replaces  bool
-	entries   []WALEntry
+	entries   []Entry
 }
 
 func appendWALHeader(b []byte, sequence uint64) []byte {
@@ -171,7 +173,7 @@ func parseWALFrame(payload []byte) (f walFrame, err error) {
 		case walSnapshotItem:
 			f.snapshots = append(f.snapshots, walSnapshotID{index: p.uvarint(), term: p.uvarint()})
 		case walEntry:
-			f.entries = append(f.entries, WALEntry{Index: p.uvarint(), Term: p.uvarint(), Data: p.bytes()})
+			f.entries = append(f.entries, Entry{Index: p.uvarint(), Term: p.uvarint(), Data: p.bytes()})
 		default:
 			p.failed = true
 		}
@@ -208,7 +210,7 @@ func (p *walParser) bytes() []byte {
 	return b
 }
 
-func encodeWALSnapshotHeader(s WALSnapshot) []byte {
+func encodeWALSnapshotHeader(s Snapshot) []byte {
 	b := make([]byte, 0, walSnapshotHeaderBytes)
 	b = append(b, walSnapshotMagic...)
 	b = binary.LittleEndian.AppendUint32(b, walVersion)
@@ -227,22 +229,22 @@ func walSnapshotChecksum(header, data []byte) uint32 {
 }
 
 // decodeWALSnapshot decodes a snapshot file. The data refers to b's memory.
-func decodeWALSnapshot(b []byte, m walSnapshotID) (WALSnapshot, error) {
+func decodeWALSnapshot(b []byte, m walSnapshotID) (Snapshot, error) {
 	if len(b) < walSnapshotHeaderBytes || string(b[:8]) != walSnapshotMagic {
-		return WALSnapshot{}, errors.New("it has no snapshot header")
+		return Snapshot{}, errors.New("it has no snapshot header")
 	}
 	data := b[walSnapshotHeaderBytes:]
 	switch {
 	case binary.LittleEndian.Uint64(b[32:]) != uint64(len(data)):
-		return WALSnapshot{}, fmt.Errorf("it has %d bytes of data, want %d", len(data), binary.LittleEndian.Uint64(b[32:]))
+		return Snapshot{}, fmt.Errorf("it has %d bytes of data, want %d", len(data), binary.LittleEndian.Uint64(b[32:]))
 	case walSnapshotChecksum(b, data) != binary.LittleEndian.Uint32(b[12:]):
-		return WALSnapshot{}, errors.New("the checksum is wrong")
+		return Snapshot{}, errors.New("the checksum is wrong")
 	case binary.LittleEndian.Uint32(b[8:]) != walVersion:
-		return WALSnapshot{}, fmt.Errorf("it has version %d, which this program does not support", binary.LittleEndian.Uint32(b[8:]))
+		return Snapshot{}, fmt.Errorf("it has version %d, which this program does not support", binary.LittleEndian.Uint32(b[8:]))
 	}
-	s := WALSnapshot{Index: binary.LittleEndian.Uint64(b[16:]), Term: binary.LittleEndian.Uint64(b[24:]), Data: data}
+	s := Snapshot{Index: binary.LittleEndian.Uint64(b[16:]), Term: binary.LittleEndian.Uint64(b[24:]), Data: data}
 	if s.Index != m.index || s.Term != m.term {
-		return WALSnapshot{}, fmt.Errorf("it has the content of the snapshot of index %d and term %d", s.Index, s.Term)
+		return Snapshot{}, fmt.Errorf("it has the content of the snapshot of index %d and term %d", s.Index, s.Term)
 	}
 	return s, nil
 }

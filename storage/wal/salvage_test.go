@@ -1,4 +1,4 @@
-package storage_test
+package wal_test
 
 import (
 	"errors"
@@ -8,14 +8,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
 // wasStateOf returns whether a salvaged log is a prefix of the log as it was after one of the calls in the script.
-func wasStateOf(script []walCall, left walModel) bool {
-	for _, call := range script {
-		m := call.after
+func wasStateOf(script []call, left model) bool {
+	for _, c := range script {
+		m := c.after
 		if m.last() < left.last() {
 			continue
 		}
@@ -51,7 +51,7 @@ func flip(t *testing.T, fsys *crashfs.FS, name string, at func(size int64) int64
 	}
 }
 
-func TestSalvageWALReturnsEarlierStateOfDamagedWAL(t *testing.T) {
+func TestSalvageReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 	refused, saved := 0, 0
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 21))
@@ -60,9 +60,9 @@ func TestSalvageWALReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 		if _, err := play(fsys, script); err != nil {
 			t.Fatal(err)
 		}
-		whole, err := storage.SalvageWAL(fsys, walDir)
+		whole, err := wal.Salvage(fsys, walDir)
 		if want := modelAfter(script, len(script)).String(); err != nil || modelOf(whole).String() != want {
-			t.Fatalf("seed %d: SalvageWAL of an undamaged log returned error %v and this state:\n     %v\nwant %s",
+			t.Fatalf("seed %d: Salvage of an undamaged log returned error %v and this state:\n     %v\nwant %s",
 				seed, err, modelOf(whole), want)
 		}
 		files := slices.Sorted(maps.Keys(dumpDir(t, fsys)))
@@ -74,11 +74,11 @@ func TestSalvageWALReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 				position = rng.Int64N(size)
 				return position
 			})
-			left, err := storage.SalvageWAL(damaged, walDir)
+			left, err := wal.Salvage(damaged, walDir)
 			if err == nil && !wasStateOf(script, modelOf(left)) {
-				t.Fatalf("seed %d, byte %d of %s: SalvageWAL returned %v, want a state that the log had", seed, position, name, modelOf(left))
+				t.Fatalf("seed %d, byte %d of %s: Salvage returned %v, want a state that the log had", seed, position, name, modelOf(left))
 			}
-			if _, _, openErr := storage.OpenWAL(damaged, walDir, smallWAL); openErr != nil {
+			if _, _, openErr := wal.Open(damaged, walDir, smallWAL); openErr != nil {
 				refused++
 				if err == nil {
 					saved++
@@ -87,11 +87,11 @@ func TestSalvageWALReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 		}
 	}
 	if refused == 0 || saved < refused/2 {
-		t.Errorf("salvaged %d of %d logs that OpenWAL refused, want at least half of them", saved, refused)
+		t.Errorf("salvaged %d of %d logs that Open refused, want at least half of them", saved, refused)
 	}
 }
 
-func TestCopyWALCopiesAllOrNothing(t *testing.T) {
+func TestCopyCopiesAllOrNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 22))
 	script := walScript(rng, 18)
 	base := newWALDisk(t)
@@ -103,18 +103,18 @@ func TestCopyWALCopiesAllOrNothing(t *testing.T) {
 	for step := int64(1); ; step++ {
 		disk := base.Crash(rng)
 		disk.AfterStep(step, nil)
-		copyErr := storage.CopyWAL(disk, walDir, copied)
+		copyErr := wal.Copy(disk, walDir, copied)
 		found := disk.Crash(rng)
 		if _, err := found.Stat(copied); err == nil {
-			if state, err := storage.SalvageWAL(found, copied); err != nil || modelOf(state).String() != want {
-				t.Fatalf("step %d: SalvageWAL of the copy returned error %v and this state:\n     %v\nwant %s",
+			if state, err := wal.Salvage(found, copied); err != nil || modelOf(state).String() != want {
+				t.Fatalf("step %d: Salvage of the copy returned error %v and this state:\n     %v\nwant %s",
 					step, err, modelOf(state), want)
 			}
 		} else if copyErr == nil {
 			t.Fatalf("step %d: Stat of a finished copy after a power cut returned %v, want the copy", step, err)
 		}
-		if err := storage.CopyWAL(found, walDir, copied); err != nil {
-			t.Fatalf("step %d: second CopyWAL returned %v, want no error", step, err)
+		if err := wal.Copy(found, walDir, copied); err != nil {
+			t.Fatalf("step %d: second Copy returned %v, want no error", step, err)
 		}
 		if copyErr == nil {
 			return

@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"errors"
@@ -24,10 +24,10 @@ func (w *WAL) segmentFile(sequence uint64) string {
 // recover reads all files before it changes anything. Then it truncates an unfinished frame at the end of the last
 // segment. If this is the segment's first frame, it removes the segment. Finally, it writes and syncs the last valid
 // frame again, since this frame may be in the page cache only.
-func (w *WAL) recover() (WALState, error) {
+func (w *WAL) recover() (State, error) {
 	found, err := w.read()
 	if err != nil {
-		return WALState{}, err
+		return State{}, err
 	}
 	r, state := &found.replay, found.state
 	w.segments, w.hardState, w.lastIndex, w.size = r.segments, state.HardState, state.Snapshot.Index, found.size
@@ -36,7 +36,7 @@ func (w *WAL) recover() (WALState, error) {
 	}
 	if n := len(found.sequences); n > len(r.segments) { // a crash interrupted the creation of the last segment
 		if err := w.fsys.Remove(w.segmentFile(found.sequences[n-1])); err != nil {
-			return WALState{}, err
+			return State{}, err
 		}
 	}
 	return state, w.continueLast(state.TornBytes > 0, r.tailAt, r.tail)
@@ -46,7 +46,7 @@ func (w *WAL) recover() (WALState, error) {
 type walFound struct {
 	sequences []uint64 // segment numbers, from the file names
 	replay    walReplay
-	state     WALState
+	state     State
 	size      int64 // size of the valid part of the last segment
 }
 
@@ -59,7 +59,7 @@ func (w *WAL) read() (found walFound, err error) {
 	r, torn := &found.replay, int64(0)
 	for i, sequence := range found.sequences {
 		if i > 0 && sequence != found.sequences[i-1]+1 {
-			return found, &WALDamage{File: w.segmentFile(sequence - 1), Reason: "the segment is missing"}
+			return found, &DamageError{File: w.segmentFile(sequence - 1), Reason: "the segment is missing"}
 		}
 		content, err := readWALFile(w.fsys, w.segmentFile(sequence), maxWALSegmentBytes)
 		if err != nil {
@@ -75,7 +75,7 @@ func (w *WAL) read() (found walFound, err error) {
 	}
 	hadSegments := snapshots || len(found.sequences) > 0 && found.sequences[0] > 1
 	if hadSegments && len(r.segments) == 0 {
-		return found, &WALDamage{File: w.dir, Reason: "the segments (*.wal) are missing or empty"}
+		return found, &DamageError{File: w.dir, Reason: "the segments (*.wal) are missing or empty"}
 	}
 	found.state, err = w.chooseState(r)
 	found.state.TornBytes = torn
@@ -92,7 +92,7 @@ func (w *WAL) list() (sequences []uint64, snapshots bool, err error) {
 		if stem, ok := strings.CutSuffix(e.Name(), walSegmentSuffix); ok {
 			sequence, err := strconv.ParseUint(stem, 10, 64)
 			if err != nil || sequence == 0 || filepath.Base(w.segmentFile(sequence)) != e.Name() {
-				return nil, false, &WALDamage{File: filepath.Join(w.dir, e.Name()), Reason: "the name is not that of a segment"}
+				return nil, false, &DamageError{File: filepath.Join(w.dir, e.Name()), Reason: "the name is not that of a segment"}
 			}
 			sequences = append(sequences, sequence)
 		}
@@ -105,7 +105,7 @@ func (w *WAL) list() (sequences []uint64, snapshots bool, err error) {
 // torn, a crash interrupted the creation of this segment, and replay does not add it.
 func (w *WAL) replay(r *walReplay, content []byte, sequence uint64, last bool) (int64, error) {
 	damage := func(position int64, reason string) error {
-		return &WALDamage{File: w.segmentFile(sequence), Position: position, Reason: reason}
+		return &DamageError{File: w.segmentFile(sequence), Position: position, Reason: reason}
 	}
 	tornAt := func(position int64) (int64, error) {
 		if !last {
@@ -151,7 +151,7 @@ type walReplay struct {
 	segments  []walSegment
 	hardState []byte
 	snapshots []walSnapshotID
-	entries   []WALEntry
+	entries   []Entry
 
 	tail   []byte // last frame; with the segment's header if it is the first frame
 	tailAt int64
@@ -198,7 +198,7 @@ func voidWALSegments(segments []walSegment) {
 }
 
 // after returns the entries that follow an index. It returns false if entries directly after the index are missing.
-func (r *walReplay) after(index uint64) ([]WALEntry, bool) {
+func (r *walReplay) after(index uint64) ([]Entry, bool) {
 	if len(r.entries) == 0 {
 		return nil, true
 	}
@@ -211,15 +211,15 @@ func (r *walReplay) after(index uint64) ([]WALEntry, bool) {
 
 // chooseState returns the newest readable snapshot and the entries after it. If the newest snapshot is unreadable,
 // chooseState uses the older one. It returns an error if entries between the two snapshots are missing.
-func (w *WAL) chooseState(r *walReplay) (WALState, error) {
-	state := WALState{HardState: slices.Clone(r.hardState)}
+func (w *WAL) chooseState(r *walReplay) (State, error) {
+	state := State{HardState: slices.Clone(r.hardState)}
 	w.snapshots = r.snapshots
 	for i := len(r.snapshots) - 1; i >= 0; i-- {
 		s, err := w.readSnapshot(r.snapshots[i])
 		if err != nil {
-			var damage *WALDamage
+			var damage *DamageError
 			if !errors.As(err, &damage) {
-				return WALState{}, err
+				return State{}, err
 			}
 			if state.SnapshotError == nil {
 				state.SnapshotError = err
@@ -231,11 +231,11 @@ func (w *WAL) chooseState(r *walReplay) (WALState, error) {
 		break
 	}
 	if state.SnapshotError != nil && state.Snapshot.Index == 0 {
-		return WALState{}, state.SnapshotError
+		return State{}, state.SnapshotError
 	}
 	entries, whole := r.after(state.Snapshot.Index)
 	if !whole {
-		return WALState{}, errors.Join(state.SnapshotError, &WALDamage{
+		return State{}, errors.Join(state.SnapshotError, &DamageError{
 			File: w.segmentFile(r.segments[0].sequence),
 			Reason: fmt.Sprintf("it begins with entry %d, but the earlier entries from %d on are missing",
 				r.entries[0].Index, state.Snapshot.Index+1),
@@ -244,7 +244,7 @@ func (w *WAL) chooseState(r *walReplay) (WALState, error) {
 	state.Entries = entries
 	reached := state.Snapshot.Index + uint64(len(entries))
 	if state.SnapshotError != nil && reached < r.snapshots[len(r.snapshots)-1].index {
-		return WALState{}, state.SnapshotError // the entries before the unreadable snapshot are missing
+		return State{}, state.SnapshotError // the entries before the unreadable snapshot are missing
 	}
 	return state, nil
 }
@@ -275,7 +275,7 @@ func (w *WAL) continueLast(torn bool, tailAt int64, tail []byte) error {
 func readWALFile(fsys disk.FS, name string, most int64) (content []byte, err error) {
 	content, err = disk.ReadFile(fsys, name, most)
 	if errors.Is(err, disk.ErrTooLarge) {
-		err = &WALDamage{File: name, Position: most, Reason: "it is larger than any valid file"}
+		err = &DamageError{File: name, Position: most, Reason: "it is larger than any valid file"}
 	}
 	return content, err
 }

@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"cmp"
@@ -8,18 +8,18 @@ import (
 	"github.com/troupe-mq/troupe/storage/disk"
 )
 
-// SalvageWAL reads what is left of a WAL that OpenWAL refuses because of damage. It returns a state: a readable snapshot
-// and the entries after it, up to the next damage. If the WAL has several such states, SalvageWAL returns the one whose
-// last entry is the newest. SalvageWAL never joins entries from before and after the damage, because the damaged frame
+// Salvage reads what is left of a WAL that Open refuses because of damage. It returns a state: a readable snapshot
+// and the entries after it, up to the next damage. If the WAL has several such states, Salvage returns the one whose
+// last entry is the newest. Salvage never joins entries from before and after the damage, because the damaged frame
 // may have replaced earlier entries. If no segment lists a readable snapshot, the state is the newest readable snapshot
-// file, without entries and hard state. SalvageWAL writes nothing.
-func SalvageWAL(fsys disk.FS, dir string) (WALState, error) {
+// file, without entries and hard state. Salvage writes nothing.
+func Salvage(fsys disk.FS, dir string) (State, error) {
 	w := &WAL{fsys: fsys, dir: dir}
 	sequences, _, err := w.list()
 	if err != nil {
-		return WALState{}, err
+		return State{}, err
 	}
-	var best WALState
+	var best State
 	found := false
 	for i := range sequences {
 		// Each segment can be read without the earlier ones, so reading can begin at any segment.
@@ -36,10 +36,10 @@ func SalvageWAL(fsys disk.FS, dir string) (WALState, error) {
 
 // salvageSnapshot returns the newest readable snapshot file. It need not be listed in a segment, because a snapshot covers
 // only committed entries.
-func (w *WAL) salvageSnapshot() (WALState, error) {
+func (w *WAL) salvageSnapshot() (State, error) {
 	entries, err := w.fsys.ReadDir(w.dir)
 	if err != nil {
-		return WALState{}, err
+		return State{}, err
 	}
 	for _, e := range slices.Backward(entries) {
 		var id walSnapshotID
@@ -47,13 +47,13 @@ func (w *WAL) salvageSnapshot() (WALState, error) {
 			continue
 		}
 		if s, err := w.readSnapshot(id); err == nil {
-			return WALState{Snapshot: s}, nil
+			return State{Snapshot: s}, nil
 		}
 	}
-	return WALState{}, &WALDamage{File: w.dir, Reason: "no snapshot can be read"}
+	return State{}, &DamageError{File: w.dir, Reason: "no snapshot can be read"}
 }
 
-func (w *WAL) salvageFrom(sequences []uint64) (state WALState, ok bool) {
+func (w *WAL) salvageFrom(sequences []uint64) (state State, ok bool) {
 	var r walReplay
 	for i, sequence := range sequences {
 		content, err := readWALFile(w.fsys, w.segmentFile(sequence), maxWALSegmentBytes)
@@ -71,7 +71,7 @@ func (w *WAL) salvageFrom(sequences []uint64) (state WALState, ok bool) {
 		}
 	}
 	if !ok {
-		return WALState{}, false
+		return State{}, false
 	}
 	state.HardState = r.hardState
 	state.Entries, _ = r.after(state.Snapshot.Index) // no entries if those directly after the snapshot are missing
@@ -79,8 +79,8 @@ func (w *WAL) salvageFrom(sequences []uint64) (state WALState, ok bool) {
 }
 
 // compareWALEnds compares the ends of two logs: first the terms of their last entries, then the indexes.
-func compareWALEnds(a, b *WALState) int {
-	end := func(s *WALState) (term, index uint64) {
+func compareWALEnds(a, b *State) int {
+	end := func(s *State) (term, index uint64) {
 		if n := len(s.Entries); n > 0 {
 			return s.Entries[n-1].Term, s.Entries[n-1].Index
 		}

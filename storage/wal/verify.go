@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"errors"
@@ -8,14 +8,14 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// walVerifyTries is the largest number of times that VerifyWAL reads a WAL. A running broker removes old files after each snapshot.
-// VerifyWAL may mistake such a removal for damage, and therefore retries.
+// walVerifyTries is the largest number of times that Verify reads a WAL. A running broker removes old files after each snapshot.
+// Verify may mistake such a removal for damage, and therefore retries.
 const walVerifyTries = 5
 
-// VerifyWAL checks a metadata log: the checksums of all frames, the order of the entries, and the snapshots that the log
+// Verify checks a metadata log: the checksums of all frames, the order of the entries, and the snapshots that the log
 // lists. It writes nothing, and may run while a broker uses the log. It returns an error if a file cannot be read at
 // all, or if the directory has no metadata log.
-func VerifyWAL(fsys disk.FS, dir string) (found []disk.Damage, err error) {
+func Verify(fsys disk.FS, dir string) (found []disk.Damage, err error) {
 	for range walVerifyTries {
 		w := &WAL{fsys: fsys, dir: dir}
 		if found, err = w.verify(); len(found) == 0 && !disk.IsMissing(err) {
@@ -27,7 +27,7 @@ func VerifyWAL(fsys disk.FS, dir string) (found []disk.Damage, err error) {
 
 func (w *WAL) verify() (damages []disk.Damage, err error) {
 	report := func(err error) error {
-		var damage *WALDamage
+		var damage *DamageError
 		if !errors.As(err, &damage) {
 			return err
 		}
@@ -62,7 +62,7 @@ func (w *WAL) verify() (damages []disk.Damage, err error) {
 	return damages, nil
 }
 
-// lostSegment returns a *WALDamage if the newest segment is missing or empty, as far as the snapshots show it: a snapshot is newer
+// lostSegment returns a *DamageError if the newest segment is missing or empty, as far as the snapshots show it: a snapshot is newer
 // than those that the segments list, and a listed one is gone. The WAL removes a snapshot only after a new segment has
 // replaced the list.
 func (w *WAL) lostSegment(found *walFound) error {
@@ -80,5 +80,5 @@ func (w *WAL) lostSegment(found *walFound) error {
 	if newest, _ := w.salvageSnapshot(); newest.Snapshot.Index <= listed[len(listed)-1].index {
 		return nil
 	}
-	return &WALDamage{File: next, Reason: "the segment is missing or empty: no segment lists the newest snapshot"}
+	return &DamageError{File: next, Reason: "the segment is missing or empty: no segment lists the newest snapshot"}
 }

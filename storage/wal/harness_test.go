@@ -1,24 +1,43 @@
-package storage_test
+package wal_test
 
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
+
+var thorough = flag.Bool("thorough", false, "try all seeds and damaged bytes, not only a sample of them")
+
+// sample returns the numbers below n that a test tries: all with -thorough, and otherwise every twentieth.
+func sample(n int) iter.Seq[int] {
+	stride := 20
+	if *thorough {
+		stride = 1
+	}
+	return func(yield func(int) bool) {
+		for i := 0; i < n; i += stride {
+			if !yield(i) {
+				return
+			}
+		}
+	}
+}
 
 const walDir = "/data/__cluster_metadata"
 
 // smallWAL has small segments, so that a script of about twenty calls fills several of them.
-var smallWAL = storage.WALConfig{SegmentBytes: 400}
+var smallWAL = wal.Config{SegmentBytes: 400}
 
 func newWALDisk(t testing.TB) *crashfs.FS {
 	t.Helper()
@@ -29,20 +48,20 @@ func newWALDisk(t testing.TB) *crashfs.FS {
 	return fsys
 }
 
-// walModel is the expected state of a WAL.
-type walModel struct {
+// model is the expected state of a WAL.
+type model struct {
 	hardState string
 	snapshot  string
 	index     uint64 // index of the snapshot
 	entries   []string
 }
 
-func (m walModel) String() string {
+func (m model) String() string {
 	return fmt.Sprintf("hard state %q, snapshot %d %q, entries %q", m.hardState, m.index, m.snapshot, m.entries)
 }
 
-func modelOf(s storage.WALState) walModel {
-	m := walModel{hardState: string(s.HardState), index: s.Snapshot.Index, snapshot: string(s.Snapshot.Data)}
+func modelOf(s wal.State) model {
+	m := model{hardState: string(s.HardState), index: s.Snapshot.Index, snapshot: string(s.Snapshot.Data)}
 	for i, e := range s.Entries {
 		if e.Index != s.Snapshot.Index+1+uint64(i) {
 			m.entries = append(m.entries, "a gap")
@@ -52,21 +71,21 @@ func modelOf(s storage.WALState) walModel {
 	return m
 }
 
-func (m walModel) last() uint64 { return m.index + uint64(len(m.entries)) }
+func (m model) last() uint64 { return m.index + uint64(len(m.entries)) }
 
-// walCall is one call to a WAL, with the expected state after it.
-type walCall struct {
-	do    func(*storage.WAL) error
-	after walModel
+// call is one call to a WAL, with the expected state after it.
+type call struct {
+	do    func(*wal.WAL) error
+	after model
 }
 
 // walScript returns calls of all kinds in a random order.
-func walScript(rng *rand.Rand, calls int) []walCall {
-	script := []walCall{{
-		do: func(w *storage.WAL) error {
-			return w.InstallSnapshot([]byte("founded"), storage.WALSnapshot{Index: 1, Term: 1, Data: []byte("empty")})
+func walScript(rng *rand.Rand, calls int) []call {
+	script := []call{{
+		do: func(w *wal.WAL) error {
+			return w.InstallSnapshot([]byte("founded"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("empty")})
 		},
-		after: walModel{hardState: "founded", index: 1, snapshot: "empty"},
+		after: model{hardState: "founded", index: 1, snapshot: "empty"},
 	}}
 	term := uint64(1)
 	for i := range calls {
@@ -75,15 +94,15 @@ func walScript(rng *rand.Rand, calls int) []walCall {
 		switch kind := rng.IntN(10); {
 		case kind == 0 && len(m.entries) > 0: // a snapshot of the log's own entries
 			n := 1 + rng.IntN(len(m.entries))
-			s := storage.WALSnapshot{Index: m.index + uint64(n), Term: term, Data: []byte(fmt.Sprint("state ", i))}
+			s := wal.Snapshot{Index: m.index + uint64(n), Term: term, Data: []byte(fmt.Sprint("state ", i))}
 			m.index, m.snapshot, m.entries = s.Index, string(s.Data), m.entries[n:]
-			script = append(script, walCall{func(w *storage.WAL) error { return w.SaveSnapshot(s) }, m})
+			script = append(script, call{func(w *wal.WAL) error { return w.SaveSnapshot(s) }, m})
 		case kind == 1 && i%3 == 0: // a snapshot from another broker
 			term++
-			s := storage.WALSnapshot{Index: m.last() + 5, Term: term, Data: []byte(fmt.Sprint("sent ", i))}
-			m = walModel{hardState: fmt.Sprint("hard ", i), index: s.Index, snapshot: string(s.Data)}
+			s := wal.Snapshot{Index: m.last() + 5, Term: term, Data: []byte(fmt.Sprint("sent ", i))}
+			m = model{hardState: fmt.Sprint("hard ", i), index: s.Index, snapshot: string(s.Data)}
 			h := []byte(m.hardState)
-			script = append(script, walCall{func(w *storage.WAL) error { return w.InstallSnapshot(h, s) }, m})
+			script = append(script, call{func(w *wal.WAL) error { return w.InstallSnapshot(h, s) }, m})
 		default:
 			if kind == 2 && len(m.entries) > 0 { // the new entries replace the end of the log
 				term++
@@ -94,21 +113,21 @@ func walScript(rng *rand.Rand, calls int) []walCall {
 				m.hardState = fmt.Sprint("hard ", i)
 				h = []byte(m.hardState)
 			}
-			var entries []storage.WALEntry
+			var entries []wal.Entry
 			for range 1 + rng.IntN(3) {
-				e := storage.WALEntry{Index: m.last() + 1, Term: term, Data: bytes.Repeat([]byte{'a' + byte(i%26)}, rng.IntN(90))}
+				e := wal.Entry{Index: m.last() + 1, Term: term, Data: bytes.Repeat([]byte{'a' + byte(i%26)}, rng.IntN(90))}
 				entries = append(entries, e)
 				m.entries = append(m.entries, fmt.Sprintf("%d:%s", e.Term, e.Data))
 			}
-			script = append(script, walCall{func(w *storage.WAL) error { return w.Append(h, entries) }, m})
+			script = append(script, call{func(w *wal.WAL) error { return w.Append(h, entries) }, m})
 		}
 	}
 	return script
 }
 
 // play makes the calls until one fails, and returns how many succeeded.
-func play(fsys disk.FS, script []walCall) (done int, err error) {
-	w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
+func play(fsys disk.FS, script []call) (done int, err error) {
+	w, _, err := wal.Open(fsys, walDir, smallWAL)
 	if err != nil {
 		return 0, err
 	}
@@ -121,20 +140,20 @@ func play(fsys disk.FS, script []walCall) (done int, err error) {
 	return done, w.Close()
 }
 
-func modelAfter(script []walCall, done int) walModel {
+func modelAfter(script []call, done int) model {
 	if done == 0 {
-		return walModel{}
+		return model{}
 	}
 	return script[done-1].after
 }
 
 // expectEither opens the WAL after a crash. The parameter "successes" is the number of calls that succeeded before the
 // crash. For example, if it is 3, the WAL must have the state after call 3, or the state after the failed call 4.
-func expectEither(t *testing.T, fsys disk.FS, script []walCall, successes int) {
+func expectEither(t *testing.T, fsys disk.FS, script []call, successes int) {
 	t.Helper()
-	w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
+	w, state, err := wal.Open(fsys, walDir, smallWAL)
 	if err != nil {
-		t.Fatalf("OpenWAL after %d calls returned %v, want no error", successes, err)
+		t.Fatalf("Open after %d calls returned %v, want no error", successes, err)
 	}
 	defer w.Close()
 	if state.SnapshotError != nil {
@@ -147,26 +166,26 @@ func expectEither(t *testing.T, fsys disk.FS, script []walCall, successes int) {
 	}
 	// The WAL accepts new entries.
 	m := modelOf(state)
-	if err := w.Append([]byte("more"), []storage.WALEntry{{Index: m.last() + 1, Term: 99, Data: []byte("more")}}); err != nil {
+	if err := w.Append([]byte("more"), []wal.Entry{{Index: m.last() + 1, Term: 99, Data: []byte("more")}}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // expectStateAfterSecondPowerCut opens a WAL after a power cut, appends, and cuts the power again at a random step. The
-// state that OpenWAL returned must survive the second cut, and so must each acknowledged append.
+// state that Open returned must survive the second cut, and so must each acknowledged append.
 func expectStateAfterSecondPowerCut(t *testing.T, disk *crashfs.FS, rng *rand.Rand) {
 	t.Helper()
 	disk.AfterStep(1+rng.Int64N(12), nil)
-	var read walModel
+	var read model
 	possible := map[string]bool{}
-	w, state, err := storage.OpenWAL(disk, walDir, smallWAL)
+	w, state, err := wal.Open(disk, walDir, smallWAL)
 	opened := err == nil
 	if opened {
 		read = modelOf(state)
 		possible[read.String()] = true
 		for i := 0; err == nil && i < 4; i++ {
-			e := storage.WALEntry{Index: read.last() + 1, Term: 50, Data: make([]byte, 150)}
-			err = w.Append(nil, []storage.WALEntry{e})
+			e := wal.Entry{Index: read.last() + 1, Term: 50, Data: make([]byte, 150)}
+			err = w.Append(nil, []wal.Entry{e})
 			if err == nil {
 				clear(possible)
 			}
@@ -216,9 +235,9 @@ func fill(t testing.TB, fsys disk.FS, name string, content []byte) {
 	_ = f.Close()
 }
 
-func openWAL(t *testing.T, fsys disk.FS) *storage.WAL {
+func openWAL(t *testing.T, fsys disk.FS) *wal.WAL {
 	t.Helper()
-	w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
+	w, _, err := wal.Open(fsys, walDir, smallWAL)
 	must(t, err)
 	return w
 }
@@ -232,16 +251,16 @@ func must(t *testing.T, err error) {
 
 func expectDamage(t *testing.T, fsys disk.FS, file string) {
 	t.Helper()
-	_, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
-	var damage *storage.WALDamage
+	_, _, err := wal.Open(fsys, walDir, smallWAL)
+	var damage *wal.DamageError
 	if !errors.As(err, &damage) || filepath.Base(damage.File) != file {
-		t.Fatalf("OpenWAL returned %v, want damage in %s", err, file)
+		t.Fatalf("Open returned %v, want damage in %s", err, file)
 	}
 }
 
-func openState(t *testing.T, fsys disk.FS) storage.WALState {
+func openState(t *testing.T, fsys disk.FS) wal.State {
 	t.Helper()
-	w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
+	w, state, err := wal.Open(fsys, walDir, smallWAL)
 	must(t, err)
 	must(t, w.Close())
 	return state

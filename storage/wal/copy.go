@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"errors"
@@ -9,9 +9,9 @@ import (
 	"github.com/troupe-mq/troupe/storage/disk"
 )
 
-// CopyWAL copies the directory of a metadata log that no process uses. It copies each file as it is, damaged or not.
-// The copy appears only when it is complete and durable. If the target already exists, CopyWAL does nothing.
-func CopyWAL(fsys disk.FS, from, to string) error {
+// Copy copies the directory of a metadata log that no process uses. It copies each file as it is, damaged or not.
+// The copy appears only when it is complete and durable. If the target already exists, Copy does nothing.
+func Copy(fsys disk.FS, from, to string) error {
 	if _, err := fsys.Stat(to); !disk.IsMissing(err) {
 		return err
 	}

@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"errors"
@@ -52,23 +52,23 @@ func (w *WAL) write(b []byte) error {
 	return nil
 }
 
-func (w *WAL) writeSnapshot(s WALSnapshot) error {
+func (w *WAL) writeSnapshot(s Snapshot) error {
 	name := filepath.Join(w.dir, walSnapshotID{index: s.Index, term: s.Term}.file())
 	return disk.ReplaceFile(w.fsys, name, append(encodeWALSnapshotHeader(s), s.Data...), walFilePerm, disk.Durably)
 }
 
-func (w *WAL) readSnapshot(m walSnapshotID) (WALSnapshot, error) {
+func (w *WAL) readSnapshot(m walSnapshotID) (Snapshot, error) {
 	name := filepath.Join(w.dir, m.file())
 	content, err := readWALFile(w.fsys, name, maxWALSnapshotBytes)
 	if disk.IsMissing(err) {
-		return WALSnapshot{}, &WALDamage{File: name, Reason: "it is missing"}
+		return Snapshot{}, &DamageError{File: name, Reason: "it is missing"}
 	}
 	if err != nil {
-		return WALSnapshot{}, err
+		return Snapshot{}, err
 	}
 	s, err := decodeWALSnapshot(content, m)
 	if err != nil {
-		return WALSnapshot{}, &WALDamage{File: name, Reason: err.Error()}
+		return Snapshot{}, &DamageError{File: name, Reason: err.Error()}
 	}
 	return s, nil
 }

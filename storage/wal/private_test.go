@@ -1,4 +1,4 @@
-package storage_test
+package wal_test
 
 import (
 	"errors"
@@ -8,21 +8,21 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-// writeWAL opens the metadata log in dir, and appends a snapshot and an entry. It returns the state that OpenWAL found.
-func writeWAL(t *testing.T, fsys disk.FS, dir string) storage.WALState {
+// writeWAL opens the metadata log in dir, and appends a snapshot and an entry. It returns the state that Open found.
+func writeWAL(t *testing.T, fsys disk.FS, dir string) wal.State {
 	t.Helper()
-	w, state, err := storage.OpenWAL(fsys, dir, smallWAL)
+	w, state, err := wal.Open(fsys, dir, smallWAL)
 	if err != nil {
 		t.Fatal(err)
 	}
 	next := state.Snapshot.Index + uint64(len(state.Entries)) + 1
 	if err := errors.Join(
-		w.InstallSnapshot([]byte("founded"), storage.WALSnapshot{Index: next, Term: 1, Data: []byte("keys")}),
-		w.Append(nil, []storage.WALEntry{{Index: next + 1, Term: 1, Data: []byte("keys")}}), w.Close(),
+		w.InstallSnapshot([]byte("founded"), wal.Snapshot{Index: next, Term: 1, Data: []byte("keys")}),
+		w.Append(nil, []wal.Entry{{Index: next + 1, Term: 1, Data: []byte("keys")}}), w.Close(),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestOtherUsersCannotReadMetadataLog(t *testing.T) {
 		}
 	}
 	writeWAL(t, disk.OSFS{}, dir)
-	if err := storage.CopyWAL(disk.OSFS{}, dir, dir+"-before-recovery"); err != nil {
+	if err := wal.Copy(disk.OSFS{}, dir, dir+"-before-recovery"); err != nil {
 		t.Fatal(err)
 	}
 	check("new log with a copy")

@@ -1,4 +1,4 @@
-package storage_test
+package wal_test
 
 import (
 	"bytes"
@@ -14,18 +14,18 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/storage/wal"
 )
 
-func TestOpenWALReturnsWrittenState(t *testing.T) {
-	for seed := range storage.Sample(t, 200) {
+func TestOpenReturnsWrittenState(t *testing.T) {
+	for seed := range sample(200) {
 		script := walScript(rand.New(rand.NewPCG(uint64(seed), 1)), 25)
 		fsys := newWALDisk(t)
 		for done := range script { // open the WAL again for each call
-			w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
+			w, state, err := wal.Open(fsys, walDir, smallWAL)
 			if err != nil {
-				t.Fatalf("seed %d: OpenWAL after %d calls returned %v, want no error", seed, done, err)
+				t.Fatalf("seed %d: Open after %d calls returned %v, want no error", seed, done, err)
 			}
 			if got, want := modelOf(state).String(), modelAfter(script, done).String(); got != want || state.TornBytes != 0 {
 				t.Fatalf("seed %d: state after %d calls\n     %s\nwant %s\ntorn bytes = %d, want 0", seed, done, got, want, state.TornBytes)
@@ -41,7 +41,7 @@ func TestOpenWALReturnsWrittenState(t *testing.T) {
 }
 
 func TestPowerCutLeavesEachWALAppendWholeOrAbsent(t *testing.T) {
-	for seed := range storage.Sample(t, 8) {
+	for seed := range sample(8) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 2))
 			script := walScript(rng, 18)
@@ -78,14 +78,14 @@ func TestWALStateFoundAfterKillSurvivesPowerCut(t *testing.T) {
 		fsys.AfterStep(n, nil)
 		_, _ = play(fsys, script)
 		killed := fsys.Kill()
-		_, read, err := storage.OpenWAL(killed, walDir, smallWAL)
+		_, read, err := wal.Open(killed, walDir, smallWAL)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 8 {
-			_, again, err := storage.OpenWAL(killed.Crash(rng), walDir, smallWAL)
+			_, again, err := wal.Open(killed.Crash(rng), walDir, smallWAL)
 			if err != nil || modelOf(again).String() != modelOf(read).String() {
-				t.Fatalf("step %d: OpenWAL after the power cut returned error %v and this state:\n     %v\nwant %v, as before",
+				t.Fatalf("step %d: Open after the power cut returned error %v and this state:\n     %v\nwant %v, as before",
 					n, err, modelOf(again), modelOf(read))
 			}
 		}
@@ -103,7 +103,7 @@ func TestWALStopsAndLosesNothingIfAnyDiskCallFails(t *testing.T) {
 		disk := newWALDisk(t)
 		fsys := faultfs.New(disk)
 		fsys.Fail(faultfs.Rule{Nth: n, Short: rng.IntN(60)})
-		w, _, err := storage.OpenWAL(fsys, walDir, smallWAL)
+		w, _, err := wal.Open(fsys, walDir, smallWAL)
 		done := 0
 		if err == nil {
 			for done < len(script) && err == nil {
@@ -152,7 +152,7 @@ func TestWALStateFoundAfterFailedSyncSurvivesPowerCut(t *testing.T) {
 	}
 }
 
-func TestOpenWALRejectsFlippedBitExceptInLastAppend(t *testing.T) {
+func TestOpenRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 5))
 	script := walScript(rng, 12)
 	disk := newWALDisk(t)
@@ -174,14 +174,14 @@ func TestOpenWALRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 				fill(t, fsys, other, c)
 			}
 			fill(t, fsys, name, damaged)
-			w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
+			w, state, err := wal.Open(fsys, walDir, smallWAL)
 			if err != nil {
-				var damage *storage.WALDamage
+				var damage *wal.DamageError
 				if !errors.As(err, &damage) || !strings.Contains(err.Error(), filepath.Base(damage.File)) {
-					t.Fatalf("%s, byte %d: OpenWAL returned %v, want a WALDamage with the file name", name, i, err)
+					t.Fatalf("%s, byte %d: Open returned %v, want a DamageError with the file name", name, i, err)
 				}
 				if now := dumpDir(t, fsys); !bytes.Equal(now[name], damaged) || len(now) != len(files) {
-					t.Fatalf("%s, byte %d: OpenWAL returned an error and changed files, want unchanged files", name, i)
+					t.Fatalf("%s, byte %d: Open returned an error and changed files, want unchanged files", name, i)
 				}
 				refused++
 				continue
@@ -190,38 +190,38 @@ func TestOpenWALRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 			switch got := modelOf(state).String(); {
 			case got == want: // the damaged snapshot was not needed
 				if !strings.HasSuffix(name, ".snapshot") {
-					t.Fatalf("%s, byte %d: OpenWAL returned the whole state, want an error for the damage", name, i)
+					t.Fatalf("%s, byte %d: Open returned the whole state, want an error for the damage", name, i)
 				}
 			case got == shorter && state.TornBytes > 0:
 				truncated++
 			default:
-				t.Fatalf("%s, byte %d: OpenWAL returned the state %s, want %s or, with a torn tail, %s", name, i, got, want, shorter)
+				t.Fatalf("%s, byte %d: Open returned the state %s, want %s or, with a torn tail, %s", name, i, got, want, shorter)
 			}
 		}
 	}
 	if refused == 0 || truncated == 0 {
-		t.Fatalf("OpenWAL refused %d times and truncated %d times, want both at least once", refused, truncated)
+		t.Fatalf("Open refused %d times and truncated %d times, want both at least once", refused, truncated)
 	}
 }
 
-func TestOpenWALSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
+func TestOpenSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
 	disk := newWALDisk(t)
 	w := openWAL(t, disk)
-	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1, Data: []byte("one")}))
-	must(t, w.Append(nil, []storage.WALEntry{{2, 1, []byte("b")}, {3, 1, []byte("c")}}))
-	must(t, w.SaveSnapshot(storage.WALSnapshot{Index: 3, Term: 1, Data: []byte("three")}))
-	must(t, w.Append(nil, []storage.WALEntry{{4, 1, []byte("d")}}))
+	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("one")}))
+	must(t, w.Append(nil, []wal.Entry{{2, 1, []byte("b")}, {3, 1, []byte("c")}}))
+	must(t, w.SaveSnapshot(wal.Snapshot{Index: 3, Term: 1, Data: []byte("three")}))
+	must(t, w.Append(nil, []wal.Entry{{4, 1, []byte("d")}}))
 	must(t, w.Close())
 	fill(t, disk, filepath.Join(walDir, "00000000000000000003-0000000000000001.snapshot"), []byte("rotten"))
 
-	w, state, err := storage.OpenWAL(disk, walDir, smallWAL)
+	w, state, err := wal.Open(disk, walDir, smallWAL)
 	must(t, err)
 	if got := modelOf(state).String(); got != `hard state "h", snapshot 1 "one", entries ["1:b" "1:c" "1:d"]` || state.SnapshotError == nil {
 		t.Fatalf("state = %s, error of the snapshot %v; want snapshot 1 with 3 entries, and an error for snapshot 3", got, state.SnapshotError)
 	}
-	must(t, w.SaveSnapshot(storage.WALSnapshot{Index: 4, Term: 1, Data: []byte("four")}))
+	must(t, w.SaveSnapshot(wal.Snapshot{Index: 4, Term: 1, Data: []byte("four")}))
 	must(t, w.Close())
-	_, state, err = storage.OpenWAL(disk, walDir, smallWAL)
+	_, state, err = wal.Open(disk, walDir, smallWAL)
 	must(t, err)
 	if got := modelOf(state).String(); got != `hard state "h", snapshot 4 "four", entries []` || state.SnapshotError != nil {
 		t.Fatalf("state = %s, error of the snapshot %v; want snapshot 4 without entries, and no error", got, state.SnapshotError)
@@ -230,8 +230,8 @@ func TestOpenWALSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
 	// A snapshot from another broker replaces all entries, so an older snapshot cannot be used in its place.
 	disk = newWALDisk(t)
 	w = openWAL(t, disk)
-	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1}))
-	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 9, Term: 1}))
+	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
+	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 9, Term: 1}))
 	must(t, w.Close())
 	fill(t, disk, filepath.Join(walDir, "00000000000000000009-0000000000000001.snapshot"), []byte("rotten"))
 	expectDamage(t, disk, "00000000000000000009-0000000000000001.snapshot")
@@ -240,11 +240,11 @@ func TestOpenWALSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
 func TestWALKeepsTwoSnapshotsAndTheirSegments(t *testing.T) {
 	disk := newWALDisk(t)
 	w := openWAL(t, disk)
-	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1}))
+	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 	for i := uint64(2); i < 300; i++ {
-		must(t, w.Append(nil, []storage.WALEntry{{Index: i, Term: 1, Data: make([]byte, 100)}}))
+		must(t, w.Append(nil, []wal.Entry{{Index: i, Term: 1, Data: make([]byte, 100)}}))
 		if i%50 == 0 {
-			must(t, w.SaveSnapshot(storage.WALSnapshot{Index: i, Term: 1}))
+			must(t, w.SaveSnapshot(wal.Snapshot{Index: i, Term: 1}))
 		}
 	}
 	segments, snapshots := 0, 0
@@ -261,7 +261,7 @@ func TestWALKeepsTwoSnapshotsAndTheirSegments(t *testing.T) {
 	must(t, w.Close())
 }
 
-func TestOpenWALRejectsMissingSegment(t *testing.T) {
+func TestOpenRejectsMissingSegment(t *testing.T) {
 	for missing, want := range map[int]string{ // key: number of the missing segment; value: file that the error names, or "" for no error
 		3: "",
 		1: "00000000000000000002.wal", // the first segment that is left: the entries before it are missing
@@ -269,13 +269,13 @@ func TestOpenWALRejectsMissingSegment(t *testing.T) {
 	} {
 		disk := newWALDisk(t)
 		w := openWAL(t, disk)
-		must(t, w.Append([]byte("h"), []storage.WALEntry{{1, 1, make([]byte, 500)}}))
-		must(t, w.Append(nil, []storage.WALEntry{{2, 1, make([]byte, 500)}}))
-		must(t, w.Append(nil, []storage.WALEntry{{3, 1, make([]byte, 500)}}))
+		must(t, w.Append([]byte("h"), []wal.Entry{{1, 1, make([]byte, 500)}}))
+		must(t, w.Append(nil, []wal.Entry{{2, 1, make([]byte, 500)}}))
+		must(t, w.Append(nil, []wal.Entry{{3, 1, make([]byte, 500)}}))
 		must(t, w.Close())
 		must(t, disk.Remove(filepath.Join(walDir, fmt.Sprintf("%020d.wal", missing))))
 		if want == "" {
-			// A log without its last segment looks like a shorter log, so OpenWAL returns no error.
+			// A log without its last segment looks like a shorter log, so Open returns no error.
 			if state := openState(t, disk); len(state.Entries) != 2 {
 				t.Fatalf("state without segment %d = %v, want 2 entries", missing, modelOf(state))
 			}
@@ -286,27 +286,27 @@ func TestOpenWALRejectsMissingSegment(t *testing.T) {
 
 	disk := newWALDisk(t)
 	w := openWAL(t, disk)
-	must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1}))
+	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 	must(t, w.Close())
 	must(t, disk.Remove(filepath.Join(walDir, "00000000000000000002.wal")))
 	expectDamage(t, disk, filepath.Base(walDir)) // if all segments are missing, the error names the directory
 }
 
-func TestOpenWALTruncatesZerosAfterLastFrame(t *testing.T) {
+func TestOpenTruncatesZerosAfterLastFrame(t *testing.T) {
 	disk := newWALDisk(t)
 	w := openWAL(t, disk)
-	must(t, w.Append([]byte("h"), []storage.WALEntry{{1, 1, []byte("a")}}))
+	must(t, w.Append([]byte("h"), []wal.Entry{{1, 1, []byte("a")}}))
 	must(t, w.Close())
 	name := filepath.Join(walDir, "00000000000000000001.wal")
 	fill(t, disk, name, append(dumpDir(t, disk)[name], make([]byte, 5000)...))
-	w, state, err := storage.OpenWAL(disk, walDir, smallWAL)
+	w, state, err := wal.Open(disk, walDir, smallWAL)
 	must(t, err)
 	if got := modelOf(state).String(); got != `hard state "h", snapshot 0 "", entries ["1:a"]` || state.TornBytes != 5000 {
 		t.Fatalf("state = %s with %d torn bytes, want entry 1 and 5000 torn bytes", got, state.TornBytes)
 	}
-	must(t, w.Append(nil, []storage.WALEntry{{2, 1, []byte("b")}}))
+	must(t, w.Append(nil, []wal.Entry{{2, 1, []byte("b")}}))
 	must(t, w.Close())
-	_, state, err = storage.OpenWAL(disk, walDir, smallWAL)
+	_, state, err = wal.Open(disk, walDir, smallWAL)
 	must(t, err)
 	if len(state.Entries) != 2 || state.TornBytes != 0 {
 		t.Fatalf("state = %v with %d torn bytes, want 2 entries and 0", modelOf(state), state.TornBytes)
@@ -316,17 +316,17 @@ func TestOpenWALTruncatesZerosAfterLastFrame(t *testing.T) {
 func TestWALRejectsEntriesWithGaps(t *testing.T) {
 	w := openWAL(t, newWALDisk(t))
 	for i, err := range []error{
-		w.Append(nil, []storage.WALEntry{{Index: 0}}),
-		w.Append(nil, []storage.WALEntry{{Index: 2}}),
-		w.Append(nil, []storage.WALEntry{{Index: 1}, {Index: 3}}),
-		w.SaveSnapshot(storage.WALSnapshot{Index: 1}),
-		w.InstallSnapshot(nil, storage.WALSnapshot{}),
+		w.Append(nil, []wal.Entry{{Index: 0}}),
+		w.Append(nil, []wal.Entry{{Index: 2}}),
+		w.Append(nil, []wal.Entry{{Index: 1}, {Index: 3}}),
+		w.SaveSnapshot(wal.Snapshot{Index: 1}),
+		w.InstallSnapshot(nil, wal.Snapshot{}),
 	} {
 		if err == nil {
 			t.Errorf("invalid call %d returned nil, want an error", i)
 		}
 	}
-	must(t, w.Append(nil, []storage.WALEntry{{Index: 1}, {Index: 2}}))
+	must(t, w.Append(nil, []wal.Entry{{Index: 1}, {Index: 2}}))
 	must(t, w.Append(nil, nil))
 	must(t, w.Close())
 	if err := w.Append([]byte("h"), nil); !errors.Is(err, fs.ErrClosed) {
@@ -334,14 +334,14 @@ func TestWALRejectsEntriesWithGaps(t *testing.T) {
 	}
 }
 
-// FORMAT.md describes these bytes. A change of the format needs a new version.
+// storage/FORMAT.md describes these bytes. A change of the format needs a new version.
 func TestWALFilesMatchFormat(t *testing.T) {
 	disk := newWALDisk(t)
 	w := openWAL(t, disk)
-	must(t, w.InstallSnapshot([]byte("hs"), storage.WALSnapshot{Index: 1, Term: 1, Data: []byte("image")}))
-	must(t, w.Append([]byte("h2"), []storage.WALEntry{{2, 1, []byte("b")}}))
+	must(t, w.InstallSnapshot([]byte("hs"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("image")}))
+	must(t, w.Append([]byte("h2"), []wal.Entry{{2, 1, []byte("b")}}))
 	must(t, w.Close())
-	golden, err := os.ReadFile("testdata/wal/golden.txt")
+	golden, err := os.ReadFile("testdata/golden.txt")
 	must(t, err)
 	var got strings.Builder
 	files := dumpDir(t, disk)
@@ -358,7 +358,7 @@ func TestWALFilesMatchFormat(t *testing.T) {
 	}
 }
 
-func FuzzOpenWAL(f *testing.F) {
+func FuzzOpen(f *testing.F) {
 	disk := newWALDisk(f)
 	if _, err := play(disk, walScript(rand.New(rand.NewPCG(1, 6)), 6)); err != nil {
 		f.Fatal(err)
@@ -378,14 +378,14 @@ func FuzzOpenWAL(f *testing.F) {
 		fsys := newWALDisk(t)
 		if snapshot {
 			w := openWAL(t, fsys)
-			must(t, w.InstallSnapshot([]byte("h"), storage.WALSnapshot{Index: 1, Term: 1}))
+			must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 			must(t, w.Close())
 			fill(t, fsys, filepath.Join(walDir, "00000000000000000001-0000000000000001.snapshot"), content)
 		} else {
 			must(t, fsys.MkdirAll(walDir, 0))
 			fill(t, fsys, filepath.Join(walDir, "00000000000000000001.wal"), content)
 		}
-		w, state, err := storage.OpenWAL(fsys, walDir, smallWAL)
+		w, state, err := wal.Open(fsys, walDir, smallWAL)
 		if err != nil {
 			return
 		}

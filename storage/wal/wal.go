@@ -1,4 +1,4 @@
-package storage
+package wal
 
 import (
 	"errors"
@@ -19,20 +19,20 @@ import (
 //	  00000000000000004711-0000000000000003.snapshot       index and term; the newest two are kept
 //
 // Each Append writes one frame with a checksum, and syncs it before the next frame is written. So a crash can leave
-// only the last frame unfinished. If the last frame is invalid, OpenWAL treats it as an Append that was never
-// acknowledged, and truncates the log before this frame. Any other invalid bytes are damage: OpenWAL returns an error and changes nothing.
+// only the last frame unfinished. If the last frame is invalid, Open treats it as an Append that was never
+// acknowledged, and truncates the log before this frame. Any other invalid bytes are damage: Open returns an error and changes nothing.
 //
 // The first frame of a segment repeats the hard state and lists the valid snapshots, so a segment can be read without
 // the earlier ones. After a snapshot is written, a new segment begins. The snapshot is valid once this segment lists
 // it. A segment is removed once the older of the two snapshots covers all its entries. So if the newest snapshot is
-// unreadable, OpenWAL can use the older one and the entries after it.
+// unreadable, Open can use the older one and the entries after it.
 //
 // After any disk error the WAL is broken, and each call returns that error. The WAL does not retry, because it cannot know
 // what a failed sync wrote, and a second sync may report success wrongly. Only one goroutine may use the WAL at a time.
 type WAL struct {
 	fsys disk.FS
 	dir  string
-	cfg  WALConfig
+	cfg  Config
 
 	segments  []walSegment // oldest first, never empty
 	file      disk.File    // last segment
@@ -44,51 +44,51 @@ type WAL struct {
 	err       error
 }
 
-// WALConfig holds the settings of a WAL.
-type WALConfig struct {
+// Config holds the settings of a WAL.
+type Config struct {
 	SegmentBytes int64 // size at which the next Append begins a new segment
 }
 
-// DefaultWALConfig returns a configuration with segments of 64 MiB.
-func DefaultWALConfig() WALConfig { return WALConfig{SegmentBytes: 64 << 20} }
+// DefaultConfig returns a configuration with segments of 64 MiB.
+func DefaultConfig() Config { return Config{SegmentBytes: 64 << 20} }
 
-// WALEntry is one entry of the log.
-type WALEntry struct {
+// Entry is one entry of the log.
+type Entry struct {
 	Index, Term uint64
 	Data        []byte
 }
 
-// WALSnapshot is the state that results from all entries up to the index Index. Term is the term of the entry with this
+// Snapshot is the state that results from all entries up to the index Index. Term is the term of the entry with this
 // index. The zero value means that there is no snapshot.
-type WALSnapshot struct {
+type Snapshot struct {
 	Index, Term uint64
 	Data        []byte
 }
 
-// WALState is the content of a WAL when it is opened.
-type WALState struct {
+// State is the content of a WAL when it is opened.
+type State struct {
 	HardState []byte
-	Snapshot  WALSnapshot
-	Entries   []WALEntry // from Snapshot.Index+1 on, without gaps
+	Snapshot  Snapshot
+	Entries   []Entry // from Snapshot.Index+1 on, without gaps
 
 	TornBytes     int64 // size of an unfinished Append that was truncated
 	SnapshotError error // set if the newest snapshot is unreadable; Snapshot is then the older one
-	Exposed       error // set if OpenWAL could not remove the permissions of other users of the machine from the log
+	Exposed       error // set if Open could not remove the permissions of other users of the machine from the log
 }
 
 // IsBlank returns whether nothing was ever written.
-func (s *WALState) IsBlank() bool {
+func (s *State) IsBlank() bool {
 	return s.HardState == nil && s.Snapshot.Index == 0 && len(s.Entries) == 0
 }
 
-// WALDamage is the error for invalid content in a file of a WAL.
-type WALDamage struct {
+// DamageError is the error for invalid content in a file of a WAL.
+type DamageError struct {
 	File     string
 	Position int64
 	Reason   string
 }
 
-func (d *WALDamage) Error() string {
+func (d *DamageError) Error() string {
 	return fmt.Sprintf("metadata log: %s is damaged at byte %d: %s; no file was changed", d.File, d.Position, d.Reason)
 }
 
@@ -97,11 +97,11 @@ type walSegment struct {
 	maxIndex uint64 // largest index of its entries
 }
 
-// OpenWAL opens the WAL in a directory, or creates it if there is none.
-func OpenWAL(fsys disk.FS, dir string, cfg WALConfig) (*WAL, WALState, error) {
+// Open opens the WAL in a directory, or creates it if there is none.
+func Open(fsys disk.FS, dir string, cfg Config) (*WAL, State, error) {
 	w := &WAL{fsys: fsys, dir: dir, cfg: cfg}
 	if err := w.makeDir(); err != nil {
-		return nil, WALState{}, fmt.Errorf("open metadata log: %w", err)
+		return nil, State{}, fmt.Errorf("open metadata log: %w", err)
 	}
 	exposed := w.restrict()
 	state, err := w.recover()
@@ -110,7 +110,7 @@ func OpenWAL(fsys disk.FS, dir string, cfg WALConfig) (*WAL, WALState, error) {
 		if w.file != nil {
 			err = errors.Join(err, w.file.Close())
 		}
-		return nil, WALState{}, fmt.Errorf("open metadata log: %w", err)
+		return nil, State{}, fmt.Errorf("open metadata log: %w", err)
 	}
 	return w, state, nil
 }
@@ -126,7 +126,7 @@ func (w *WAL) makeDir() error {
 // Append durably writes a hard state and entries, either all or nothing. If hardState is nil, the hard state does not
 // change. If the first new entry has index 5, the new entries replace all existing ones from index 5 on. There must be
 // no gap between the new entries, or between them and the existing ones.
-func (w *WAL) Append(hardState []byte, entries []WALEntry) error {
+func (w *WAL) Append(hardState []byte, entries []Entry) error {
 	if w.err != nil {
 		return w.err
 	}
@@ -166,7 +166,7 @@ func (w *WAL) Append(hardState []byte, entries []WALEntry) error {
 
 // SaveSnapshot saves a snapshot that covers the log's entries up to s.Index, and removes segments and snapshots that
 // are no longer needed. The later entries stay.
-func (w *WAL) SaveSnapshot(s WALSnapshot) error {
+func (w *WAL) SaveSnapshot(s Snapshot) error {
 	if w.err == nil && (s.Index > w.lastIndex || w.snapshotCovers(s.Index)) {
 		return fmt.Errorf("snapshot of metadata log: index %d must be above that of the last snapshot, and at most %d, "+
 			"the index of the last entry", s.Index, w.lastIndex)
@@ -176,7 +176,7 @@ func (w *WAL) SaveSnapshot(s WALSnapshot) error {
 
 // InstallSnapshot replaces the whole log with a snapshot, and sets the hard state. The log need not have the entries
 // that the snapshot covers.
-func (w *WAL) InstallSnapshot(hardState []byte, s WALSnapshot) error {
+func (w *WAL) InstallSnapshot(hardState []byte, s Snapshot) error {
 	if w.err == nil && (s.Index == 0 || w.snapshotCovers(s.Index)) {
 		return fmt.Errorf("install snapshot in metadata log: index %d must be above that of the last snapshot", s.Index)
 	}
@@ -188,7 +188,7 @@ func (w *WAL) snapshotCovers(index uint64) bool {
 	return len(w.snapshots) > 0 && index <= w.snapshots[len(w.snapshots)-1].index
 }
 
-func (w *WAL) snapshot(s WALSnapshot, hardState []byte, replaces bool) error {
+func (w *WAL) snapshot(s Snapshot, hardState []byte, replaces bool) error {
 	if w.err != nil {
 		return w.err
 	}
