@@ -19,7 +19,7 @@ func Copy(fsys disk.FS, from, to string) error {
 	if err := fsys.RemoveAll(unfinished); err != nil {
 		return err
 	}
-	if err := fsys.MkdirAll(unfinished, walDirPerm); err != nil {
+	if err := fsys.MkdirAll(unfinished, dirPerm); err != nil {
 		return err
 	}
 	entries, err := fsys.ReadDir(from)
@@ -50,7 +50,7 @@ func copyFile(fsys disk.FS, from, to string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, source.Close()) }()
-	target, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, walFilePerm)
+	target, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
 		return err
 	}

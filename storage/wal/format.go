@@ -8,76 +8,76 @@ import (
 	"hash/crc32"
 )
 
-// Sizes and magic numbers of the files of the WAL, which stores the metadata log; see FORMAT.md. Numbers are little-endian,
+// Sizes and magic numbers of the files of the WAL, which stores the metadata log; see storage/FORMAT.md. Numbers are little-endian,
 // varints are Go's.
 const (
-	walMagic       = "troupwal"
-	walVersion     = 1
-	walHeaderBytes = 8 + 4 + 4 + 8 // magic, version, checksum, sequence
+	segmentMagic  = "troupwal"
+	formatVersion = 1
+	headerBytes   = 8 + 4 + 4 + 8 // magic, version, checksum, sequence
 
-	walFrameMagic       = 0xF1A3E57A
-	walFrameHeaderBytes = 4 + 4 + 4 // magic, length, checksum
+	frameMagic       = 0xF1A3E57A
+	frameHeaderBytes = 4 + 4 + 4 // magic, length, checksum
 
-	// WAL.Append refuses more data than maxWALAppendBytes. A segment or snapshot above its limit is treated as damaged.
-	maxWALAppendBytes   = 256 << 20
-	maxWALSegmentBytes  = 1 << 30
-	maxWALSnapshotBytes = 2 << 30
+	// WAL.Append refuses more data than maxAppendBytes. A segment or snapshot above its limit is treated as damaged.
+	maxAppendBytes   = 256 << 20
+	maxSegmentBytes  = 1 << 30
+	maxSnapshotBytes = 2 << 30
 
-	walSnapshotMagic       = "troupsnp"
-	walSnapshotHeaderBytes = 8 + 4 + 4 + 8 + 8 + 8 // magic, version, checksum, index, term, length
+	snapshotMagic       = "troupsnp"
+	snapshotHeaderBytes = 8 + 4 + 4 + 8 + 8 + 8 // magic, version, checksum, index, term, length
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // The items of a frame.
 const (
-	walHardState    = 1
-	walEntry        = 2
-	walSnapshotItem = 3 // index and term of a valid snapshot
-	walReplaced     = 4 // the entries in all earlier segments are invalid, because a snapshot has replaced them
+	hardStateItem = 1
+	entryItem     = 2
+	snapshotItem  = 3 // index and term of a valid snapshot
+	replacedItem  = 4 // the entries in all earlier segments are invalid, because a snapshot has replaced them
 )
 
-// walSnapshotID identifies a snapshot.
-type walSnapshotID struct{ index, term uint64 }
+// snapshotID identifies a snapshot.
+type snapshotID struct{ index, term uint64 }
 
-func (m walSnapshotID) file() string {
-	return fmt.Sprintf("%020d-%016d%s", m.index, m.term, walSnapshotSuffix)
+func (m snapshotID) file() string {
+	return fmt.Sprintf("%020d-%016d%s", m.index, m.term, snapshotSuffix)
 }
 
-// walFrame is the content of one write to a segment.
-type walFrame struct {
+// frame is the content of one write to a segment.
+type frame struct {
 	hardState []byte // Raft's term, vote and commit index; nil: unchanged
-	snapshots []walSnapshotID
+	snapshots []snapshotID
 	replaces  bool
 	entries   []Entry
 }
 
-func appendWALHeader(b []byte, sequence uint64) []byte {
+func appendHeader(b []byte, sequence uint64) []byte {
 	start := len(b)
-	b = append(b, walMagic...)
-	b = binary.LittleEndian.AppendUint32(b, walVersion)
+	b = append(b, segmentMagic...)
+	b = binary.LittleEndian.AppendUint32(b, formatVersion)
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint64(b, sequence)
-	binary.LittleEndian.PutUint32(b[start+12:], walHeaderChecksum(b[start:start+walHeaderBytes]))
+	binary.LittleEndian.PutUint32(b[start+12:], headerChecksum(b[start:start+headerBytes]))
 	return b
 }
 
-// walHeaderChecksum covers the header without the checksum itself.
-func walHeaderChecksum(header []byte) uint32 {
+// headerChecksum covers the header without the checksum itself.
+func headerChecksum(header []byte) uint32 {
 	return crc32.Update(crc32.Checksum(header[:12], castagnoli), castagnoli, header[16:])
 }
 
-func validWALHeader(b []byte) bool {
-	return len(b) >= walHeaderBytes && string(b[:8]) == walMagic &&
-		walHeaderChecksum(b[:walHeaderBytes]) == binary.LittleEndian.Uint32(b[12:])
+func validHeader(b []byte) bool {
+	return len(b) >= headerBytes && string(b[:8]) == segmentMagic &&
+		headerChecksum(b[:headerBytes]) == binary.LittleEndian.Uint32(b[12:])
 }
 
-// checkWALHeader returns an error if the header of a segment is invalid.
-func checkWALHeader(b []byte, sequence uint64) error {
+// checkHeader returns an error if the header of a segment is invalid.
+func checkHeader(b []byte, sequence uint64) error {
 	switch {
-	case !validWALHeader(b):
+	case !validHeader(b):
 		return errors.New("the header is invalid")
-	case binary.LittleEndian.Uint32(b[8:]) != walVersion:
+	case binary.LittleEndian.Uint32(b[8:]) != formatVersion:
 		return fmt.Errorf("it has version %d, which this program does not support", binary.LittleEndian.Uint32(b[8:]))
 	case binary.LittleEndian.Uint64(b[16:]) != sequence:
 		return fmt.Errorf("it has the content of segment %d", binary.LittleEndian.Uint64(b[16:]))
@@ -85,9 +85,9 @@ func checkWALHeader(b []byte, sequence uint64) error {
 	return nil
 }
 
-// walFrameChecksum covers the payload, and also the segment number and the position, so that old data in reused disk blocks is never
+// frameChecksum covers the payload, and also the segment number and the position, so that old data in reused disk blocks is never
 // accepted as a frame.
-func walFrameChecksum(sequence uint64, position int64, payload []byte) uint32 {
+func frameChecksum(sequence uint64, position int64, payload []byte) uint32 {
 	var location [20]byte
 	binary.LittleEndian.PutUint64(location[0:], sequence)
 	binary.LittleEndian.PutUint64(location[8:], uint64(position))
@@ -95,61 +95,61 @@ func walFrameChecksum(sequence uint64, position int64, payload []byte) uint32 {
 	return crc32.Update(crc32.Checksum(location[:], castagnoli), castagnoli, payload)
 }
 
-// appendWALFrame encodes f for a position in a segment.
-func appendWALFrame(b []byte, sequence uint64, position int64, f *walFrame) []byte {
+// appendFrame encodes f for a position in a segment.
+func appendFrame(b []byte, sequence uint64, position int64, f *frame) []byte {
 	start := len(b)
-	b = append(b, make([]byte, walFrameHeaderBytes)...)
+	b = append(b, make([]byte, frameHeaderBytes)...)
 	if f.hardState != nil {
-		b = append(b, walHardState)
+		b = append(b, hardStateItem)
 		b = binary.AppendUvarint(b, uint64(len(f.hardState)))
 		b = append(b, f.hardState...)
 	}
 	if f.replaces {
-		b = append(b, walReplaced)
+		b = append(b, replacedItem)
 	}
 	for _, m := range f.snapshots {
-		b = append(b, walSnapshotItem)
+		b = append(b, snapshotItem)
 		b = binary.AppendUvarint(b, m.index)
 		b = binary.AppendUvarint(b, m.term)
 	}
 	for _, e := range f.entries {
-		b = append(b, walEntry)
+		b = append(b, entryItem)
 		b = binary.AppendUvarint(b, e.Index)
 		b = binary.AppendUvarint(b, e.Term)
 		b = binary.AppendUvarint(b, uint64(len(e.Data)))
 		b = append(b, e.Data...)
 	}
-	payload := b[start+walFrameHeaderBytes:]
-	binary.LittleEndian.PutUint32(b[start:], walFrameMagic)
+	payload := b[start+frameHeaderBytes:]
+	binary.LittleEndian.PutUint32(b[start:], frameMagic)
 	binary.LittleEndian.PutUint32(b[start+4:], uint32(len(payload)))
-	binary.LittleEndian.PutUint32(b[start+8:], walFrameChecksum(sequence, position, payload))
+	binary.LittleEndian.PutUint32(b[start+8:], frameChecksum(sequence, position, payload))
 	return b
 }
 
-// walFrameAt returns the payload of the frame at a position, and false if there is no valid frame.
-func walFrameAt(segment []byte, sequence uint64, position int64) ([]byte, bool) {
-	b := segment[position:]
-	if len(b) < walFrameHeaderBytes || binary.LittleEndian.Uint32(b) != walFrameMagic {
+// frameAt returns the payload of the frame at a position, and false if there is no valid frame.
+func frameAt(content []byte, sequence uint64, position int64) ([]byte, bool) {
+	b := content[position:]
+	if len(b) < frameHeaderBytes || binary.LittleEndian.Uint32(b) != frameMagic {
 		return nil, false
 	}
 	length := binary.LittleEndian.Uint32(b[4:])
-	if uint64(length) > uint64(len(b)-walFrameHeaderBytes) {
+	if uint64(length) > uint64(len(b)-frameHeaderBytes) {
 		return nil, false
 	}
-	payload := b[walFrameHeaderBytes : walFrameHeaderBytes+int(length)]
-	return payload, walFrameChecksum(sequence, position, payload) == binary.LittleEndian.Uint32(b[8:])
+	payload := b[frameHeaderBytes : frameHeaderBytes+int(length)]
+	return payload, frameChecksum(sequence, position, payload) == binary.LittleEndian.Uint32(b[8:])
 }
 
-// nextWALFrame returns the position of the first valid frame at or after a position.
-func nextWALFrame(segment []byte, sequence uint64, position int64) (int64, bool) {
-	magic := binary.LittleEndian.AppendUint32(nil, walFrameMagic)
-	for position < int64(len(segment)) {
-		found := bytes.Index(segment[position:], magic)
+// nextFrame returns the position of the first valid frame at or after a position.
+func nextFrame(content []byte, sequence uint64, position int64) (int64, bool) {
+	magic := binary.LittleEndian.AppendUint32(nil, frameMagic)
+	for position < int64(len(content)) {
+		found := bytes.Index(content[position:], magic)
 		if found < 0 {
 			return 0, false
 		}
 		position += int64(found)
-		if _, ok := walFrameAt(segment, sequence, position); ok {
+		if _, ok := frameAt(content, sequence, position); ok {
 			return position, true
 		}
 		position++
@@ -157,39 +157,39 @@ func nextWALFrame(segment []byte, sequence uint64, position int64) (int64, bool)
 	return 0, false
 }
 
-var errWALItem = errors.New("a frame has a valid checksum, but invalid content")
+var errInvalidItem = errors.New("a frame has a valid checksum, but invalid content")
 
-// parseWALFrame decodes a payload. The frame refers to the payload's memory.
-func parseWALFrame(payload []byte) (f walFrame, err error) {
-	p := walParser{rest: payload}
+// parseFrame decodes a payload. The frame refers to the payload's memory.
+func parseFrame(payload []byte) (f frame, err error) {
+	p := parser{rest: payload}
 	for len(p.rest) > 0 && !p.failed {
 		kind := p.rest[0]
 		p.rest = p.rest[1:]
 		switch kind {
-		case walHardState:
+		case hardStateItem:
 			f.hardState = p.bytes()
-		case walReplaced:
+		case replacedItem:
 			f.replaces = true
-		case walSnapshotItem:
-			f.snapshots = append(f.snapshots, walSnapshotID{index: p.uvarint(), term: p.uvarint()})
-		case walEntry:
+		case snapshotItem:
+			f.snapshots = append(f.snapshots, snapshotID{index: p.uvarint(), term: p.uvarint()})
+		case entryItem:
 			f.entries = append(f.entries, Entry{Index: p.uvarint(), Term: p.uvarint(), Data: p.bytes()})
 		default:
 			p.failed = true
 		}
 	}
 	if p.failed {
-		return walFrame{}, errWALItem
+		return frame{}, errInvalidItem
 	}
 	return f, nil
 }
 
-type walParser struct {
+type parser struct {
 	rest   []byte
 	failed bool
 }
 
-func (p *walParser) uvarint() uint64 {
+func (p *parser) uvarint() uint64 {
 	v, n := binary.Uvarint(p.rest)
 	if n <= 0 {
 		p.failed = true
@@ -199,7 +199,7 @@ func (p *walParser) uvarint() uint64 {
 	return v
 }
 
-func (p *walParser) bytes() []byte {
+func (p *parser) bytes() []byte {
 	n := p.uvarint()
 	if p.failed || n > uint64(len(p.rest)) {
 		p.failed = true
@@ -210,36 +210,36 @@ func (p *walParser) bytes() []byte {
 	return b
 }
 
-func encodeWALSnapshotHeader(s Snapshot) []byte {
-	b := make([]byte, 0, walSnapshotHeaderBytes)
-	b = append(b, walSnapshotMagic...)
-	b = binary.LittleEndian.AppendUint32(b, walVersion)
+func encodeSnapshotHeader(s Snapshot) []byte {
+	b := make([]byte, 0, snapshotHeaderBytes)
+	b = append(b, snapshotMagic...)
+	b = binary.LittleEndian.AppendUint32(b, formatVersion)
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint64(b, s.Index)
 	b = binary.LittleEndian.AppendUint64(b, s.Term)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(s.Data)))
-	binary.LittleEndian.PutUint32(b[12:], walSnapshotChecksum(b, s.Data))
+	binary.LittleEndian.PutUint32(b[12:], snapshotChecksum(b, s.Data))
 	return b
 }
 
-// walSnapshotChecksum covers the data, and the header without the checksum itself.
-func walSnapshotChecksum(header, data []byte) uint32 {
+// snapshotChecksum covers the data, and the header without the checksum itself.
+func snapshotChecksum(header, data []byte) uint32 {
 	sum := crc32.Checksum(header[:12], castagnoli)
-	return crc32.Update(crc32.Update(sum, castagnoli, header[16:walSnapshotHeaderBytes]), castagnoli, data)
+	return crc32.Update(crc32.Update(sum, castagnoli, header[16:snapshotHeaderBytes]), castagnoli, data)
 }
 
-// decodeWALSnapshot decodes a snapshot file. The data refers to b's memory.
-func decodeWALSnapshot(b []byte, m walSnapshotID) (Snapshot, error) {
-	if len(b) < walSnapshotHeaderBytes || string(b[:8]) != walSnapshotMagic {
+// decodeSnapshot decodes a snapshot file. The data refers to b's memory.
+func decodeSnapshot(b []byte, m snapshotID) (Snapshot, error) {
+	if len(b) < snapshotHeaderBytes || string(b[:8]) != snapshotMagic {
 		return Snapshot{}, errors.New("it has no snapshot header")
 	}
-	data := b[walSnapshotHeaderBytes:]
+	data := b[snapshotHeaderBytes:]
 	switch {
 	case binary.LittleEndian.Uint64(b[32:]) != uint64(len(data)):
 		return Snapshot{}, fmt.Errorf("it has %d bytes of data, want %d", len(data), binary.LittleEndian.Uint64(b[32:]))
-	case walSnapshotChecksum(b, data) != binary.LittleEndian.Uint32(b[12:]):
+	case snapshotChecksum(b, data) != binary.LittleEndian.Uint32(b[12:]):
 		return Snapshot{}, errors.New("the checksum is wrong")
-	case binary.LittleEndian.Uint32(b[8:]) != walVersion:
+	case binary.LittleEndian.Uint32(b[8:]) != formatVersion:
 		return Snapshot{}, fmt.Errorf("it has version %d, which this program does not support", binary.LittleEndian.Uint32(b[8:]))
 	}
 	s := Snapshot{Index: binary.LittleEndian.Uint64(b[16:]), Term: binary.LittleEndian.Uint64(b[24:]), Data: data}

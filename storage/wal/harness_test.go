@@ -39,7 +39,7 @@ const walDir = "/data/__cluster_metadata"
 // smallWAL has small segments, so that a script of about twenty calls fills several of them.
 var smallWAL = wal.Config{SegmentBytes: 400}
 
-func newWALDisk(t testing.TB) *crashfs.FS {
+func newDisk(t testing.TB) *crashfs.FS {
 	t.Helper()
 	fsys := crashfs.New()
 	if err := errors.Join(fsys.MkdirAll("/data", 0o755), fsys.SyncDir("/")); err != nil {
@@ -79,8 +79,8 @@ type call struct {
 	after model
 }
 
-// walScript returns calls of all kinds in a random order.
-func walScript(rng *rand.Rand, calls int) []call {
+// randomScript returns calls of all kinds in a random order.
+func randomScript(rng *rand.Rand, calls int) []call {
 	script := []call{{
 		do: func(w *wal.WAL) error {
 			return w.InstallSnapshot([]byte("founded"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("empty")})

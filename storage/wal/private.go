@@ -13,8 +13,8 @@ import (
 // The metadata log has the SCRAM keys of all Kafka users. So on the machine, only the user that runs the broker may read it.
 // The files of partitions stay readable for all users of the machine, so that operators can use Kafka's tools.
 const (
-	walFilePerm fs.FileMode = 0o600
-	walDirPerm  fs.FileMode = 0o700
+	filePerm fs.FileMode = 0o600
+	dirPerm  fs.FileMode = 0o700
 )
 
 // restrict removes the permissions of other users from the metadata log, and from old metadata logs beside it. Earlier
@@ -33,7 +33,7 @@ func (w *WAL) restrict() error {
 		dir := filepath.Join(parent, e.Name())
 		files, listErr := w.fsys.ReadDir(dir)
 		err = errors.Join(err, listErr)
-		if !slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasSuffix(f.Name(), walSegmentSuffix) }) {
+		if !slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasSuffix(f.Name(), segmentSuffix) }) {
 			continue // not a metadata log, but for example a partition
 		}
 		err = errors.Join(err, restrictEntry(fsys, parent, e))

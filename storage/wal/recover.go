@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	walSegmentSuffix  = ".wal"
-	walSnapshotSuffix = ".snapshot"
+	segmentSuffix  = ".wal"
+	snapshotSuffix = ".snapshot"
 )
 
 func (w *WAL) segmentFile(sequence uint64) string {
-	return filepath.Join(w.dir, fmt.Sprintf("%020d%s", sequence, walSegmentSuffix))
+	return filepath.Join(w.dir, fmt.Sprintf("%020d%s", sequence, segmentSuffix))
 }
 
 // recover reads all files before it changes anything. Then it truncates an unfinished frame at the end of the last
@@ -42,16 +42,16 @@ func (w *WAL) recover() (State, error) {
 	return state, w.continueLast(state.TornBytes > 0, r.tailAt, r.tail)
 }
 
-// walFound is the content of all files.
-type walFound struct {
+// contents is the content of all files.
+type contents struct {
 	sequences []uint64 // segment numbers, from the file names
-	replay    walReplay
+	replay    replayed
 	state     State
 	size      int64 // size of the valid part of the last segment
 }
 
 // read reads all files, and changes nothing.
-func (w *WAL) read() (found walFound, err error) {
+func (w *WAL) read() (found contents, err error) {
 	var snapshots bool
 	if found.sequences, snapshots, err = w.list(); err != nil {
 		return found, err
@@ -61,7 +61,7 @@ func (w *WAL) read() (found walFound, err error) {
 		if i > 0 && sequence != found.sequences[i-1]+1 {
 			return found, &DamageError{File: w.segmentFile(sequence - 1), Reason: "the segment is missing"}
 		}
-		content, err := readWALFile(w.fsys, w.segmentFile(sequence), maxWALSegmentBytes)
+		content, err := readFile(w.fsys, w.segmentFile(sequence), maxSegmentBytes)
 		if err != nil {
 			return found, err
 		}
@@ -89,21 +89,21 @@ func (w *WAL) list() (sequences []uint64, snapshots bool, err error) {
 		return nil, false, err
 	}
 	for _, e := range entries {
-		if stem, ok := strings.CutSuffix(e.Name(), walSegmentSuffix); ok {
+		if stem, ok := strings.CutSuffix(e.Name(), segmentSuffix); ok {
 			sequence, err := strconv.ParseUint(stem, 10, 64)
 			if err != nil || sequence == 0 || filepath.Base(w.segmentFile(sequence)) != e.Name() {
 				return nil, false, &DamageError{File: filepath.Join(w.dir, e.Name()), Reason: "the name is not that of a segment"}
 			}
 			sequences = append(sequences, sequence)
 		}
-		snapshots = snapshots || strings.HasSuffix(e.Name(), walSnapshotSuffix)
+		snapshots = snapshots || strings.HasSuffix(e.Name(), snapshotSuffix)
 	}
 	return sequences, snapshots, nil
 }
 
 // replay adds a segment to r and returns the position where its frames end. If the first frame of the last segment is
 // torn, a crash interrupted the creation of this segment, and replay does not add it.
-func (w *WAL) replay(r *walReplay, content []byte, sequence uint64, last bool) (int64, error) {
+func (w *WAL) replay(r *replayed, content []byte, sequence uint64, last bool) (int64, error) {
 	damage := func(position int64, reason string) error {
 		return &DamageError{File: w.segmentFile(sequence), Position: position, Reason: reason}
 	}
@@ -111,46 +111,46 @@ func (w *WAL) replay(r *walReplay, content []byte, sequence uint64, last bool) (
 		if !last {
 			return 0, damage(position, "a frame is invalid, and later segments follow")
 		}
-		if next, found := nextWALFrame(content, sequence, position); found {
+		if next, found := nextFrame(content, sequence, position); found {
 			return 0, damage(position, fmt.Sprintf("a frame is invalid, and a valid one follows at %d", next))
 		}
 		return position, nil
 	}
-	if last && !validWALHeader(content) {
+	if last && !validHeader(content) {
 		return tornAt(0)
 	}
-	if err := checkWALHeader(content, sequence); err != nil {
+	if err := checkHeader(content, sequence); err != nil {
 		return 0, damage(0, err.Error())
 	}
-	for position := int64(walHeaderBytes); ; {
-		payload, ok := walFrameAt(content, sequence, position)
+	for position := int64(headerBytes); ; {
+		payload, ok := frameAt(content, sequence, position)
 		if !ok {
-			if position == int64(len(content)) && position > walHeaderBytes {
+			if position == int64(len(content)) && position > headerBytes {
 				return position, nil
 			}
 			return tornAt(position)
 		}
-		f, err := parseWALFrame(payload)
+		f, err := parseFrame(payload)
 		if err == nil {
-			err = r.add(&f, sequence, position == walHeaderBytes)
+			err = r.add(&f, sequence, position == headerBytes)
 		}
 		if err != nil {
 			return 0, damage(position, err.Error())
 		}
 		r.tailAt = position
-		if position == walHeaderBytes {
+		if position == headerBytes {
 			r.tailAt = 0
 		}
-		position += walFrameHeaderBytes + int64(len(payload))
+		position += frameHeaderBytes + int64(len(payload))
 		r.tail = content[r.tailAt:position]
 	}
 }
 
-// walReplay is the state that results from all frames read so far.
-type walReplay struct {
-	segments  []walSegment
+// replayed is the state that results from all frames read so far.
+type replayed struct {
+	segments  []segment
 	hardState []byte
-	snapshots []walSnapshotID
+	snapshots []snapshotID
 	entries   []Entry
 
 	tail   []byte // last frame; with the segment's header if it is the first frame
@@ -159,19 +159,19 @@ type walReplay struct {
 
 // add updates the replayed state with the next frame of the metadata log. isFirst says whether the frame is the first one of a
 // segment.
-func (r *walReplay) add(f *walFrame, sequence uint64, isFirst bool) error {
+func (r *replayed) add(f *frame, sequence uint64, isFirst bool) error {
 	if f.hardState != nil {
 		r.hardState = f.hardState
 	}
 	if isFirst {
 		if f.replaces {
 			r.entries = nil
-			voidWALSegments(r.segments)
+			voidSegments(r.segments)
 		}
 		r.snapshots = f.snapshots
-		r.segments = append(r.segments, walSegment{sequence: sequence})
+		r.segments = append(r.segments, segment{sequence: sequence})
 	} else if f.replaces || len(f.snapshots) > 0 {
-		return errWALItem
+		return errInvalidItem
 	}
 	current := &r.segments[len(r.segments)-1]
 	for _, e := range f.entries {
@@ -190,15 +190,15 @@ func (r *walReplay) add(f *walFrame, sequence uint64, isFirst bool) error {
 	return nil
 }
 
-// voidWALSegments marks segments whose entries were replaced by a snapshot, so that prune removes them.
-func voidWALSegments(segments []walSegment) {
+// voidSegments marks segments whose entries were replaced by a snapshot, so that prune removes them.
+func voidSegments(segments []segment) {
 	for i := range segments {
 		segments[i].maxIndex = 0
 	}
 }
 
 // after returns the entries that follow an index. It returns false if entries directly after the index are missing.
-func (r *walReplay) after(index uint64) ([]Entry, bool) {
+func (r *replayed) after(index uint64) ([]Entry, bool) {
 	if len(r.entries) == 0 {
 		return nil, true
 	}
@@ -211,7 +211,7 @@ func (r *walReplay) after(index uint64) ([]Entry, bool) {
 
 // chooseState returns the newest readable snapshot and the entries after it. If the newest snapshot is unreadable,
 // chooseState uses the older one. It returns an error if entries between the two snapshots are missing.
-func (w *WAL) chooseState(r *walReplay) (State, error) {
+func (w *WAL) chooseState(r *replayed) (State, error) {
 	state := State{HardState: slices.Clone(r.hardState)}
 	w.snapshots = r.snapshots
 	for i := len(r.snapshots) - 1; i >= 0; i-- {
@@ -255,7 +255,7 @@ func (w *WAL) continueLast(torn bool, tailAt int64, tail []byte) error {
 		return w.beginSegment(1, false)
 	}
 	var err error
-	if w.file, err = w.fsys.OpenFile(w.segmentFile(w.segments[len(w.segments)-1].sequence), os.O_RDWR, walFilePerm); err != nil {
+	if w.file, err = w.fsys.OpenFile(w.segmentFile(w.segments[len(w.segments)-1].sequence), os.O_RDWR, filePerm); err != nil {
 		return err
 	}
 	if torn {
@@ -272,7 +272,7 @@ func (w *WAL) continueLast(torn bool, tailAt int64, tail []byte) error {
 	return errors.Join(w.file.Sync(), w.fsys.SyncDir(w.dir))
 }
 
-func readWALFile(fsys disk.FS, name string, most int64) (content []byte, err error) {
+func readFile(fsys disk.FS, name string, most int64) (content []byte, err error) {
 	content, err = disk.ReadFile(fsys, name, most)
 	if errors.Is(err, disk.ErrTooLarge) {
 		err = &DamageError{File: name, Position: most, Reason: "it is larger than any valid file"}

@@ -24,7 +24,7 @@ func Salvage(fsys disk.FS, dir string) (State, error) {
 	for i := range sequences {
 		// Each segment can be read without the earlier ones, so reading can begin at any segment.
 		state, ok := w.salvageFrom(sequences[i:])
-		if ok && (!found || compareWALEnds(&state, &best) > 0) {
+		if ok && (!found || compareEnds(&state, &best) > 0) {
 			best, found = state, true
 		}
 	}
@@ -42,7 +42,7 @@ func (w *WAL) salvageSnapshot() (State, error) {
 		return State{}, err
 	}
 	for _, e := range slices.Backward(entries) {
-		var id walSnapshotID
+		var id snapshotID
 		if _, err := fmt.Sscanf(e.Name(), "%d-%d", &id.index, &id.term); err != nil || id.file() != e.Name() {
 			continue
 		}
@@ -54,9 +54,9 @@ func (w *WAL) salvageSnapshot() (State, error) {
 }
 
 func (w *WAL) salvageFrom(sequences []uint64) (state State, ok bool) {
-	var r walReplay
+	var r replayed
 	for i, sequence := range sequences {
-		content, err := readWALFile(w.fsys, w.segmentFile(sequence), maxWALSegmentBytes)
+		content, err := readFile(w.fsys, w.segmentFile(sequence), maxSegmentBytes)
 		if err != nil || i > 0 && sequence != sequences[i-1]+1 {
 			break
 		}
@@ -78,8 +78,8 @@ func (w *WAL) salvageFrom(sequences []uint64) (state State, ok bool) {
 	return state, true
 }
 
-// compareWALEnds compares the ends of two logs: first the terms of their last entries, then the indexes.
-func compareWALEnds(a, b *State) int {
+// compareEnds compares the ends of two logs: first the terms of their last entries, then the indexes.
+func compareEnds(a, b *State) int {
 	end := func(s *State) (term, index uint64) {
 		if n := len(s.Entries); n > 0 {
 			return s.Entries[n-1].Term, s.Entries[n-1].Index

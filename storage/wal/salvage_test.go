@@ -55,8 +55,8 @@ func TestSalvageReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 	refused, saved := 0, 0
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 21))
-		script := walScript(rng, 25)
-		fsys := newWALDisk(t)
+		script := randomScript(rng, 25)
+		fsys := newDisk(t)
 		if _, err := play(fsys, script); err != nil {
 			t.Fatal(err)
 		}
@@ -93,8 +93,8 @@ func TestSalvageReturnsEarlierStateOfDamagedWAL(t *testing.T) {
 
 func TestCopyCopiesAllOrNothing(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 22))
-	script := walScript(rng, 18)
-	base := newWALDisk(t)
+	script := randomScript(rng, 18)
+	base := newDisk(t)
 	if _, err := play(base, script); err != nil {
 		t.Fatal(err)
 	}

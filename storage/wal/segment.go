@@ -12,17 +12,17 @@ import (
 // beginSegment durably creates a segment that can be read without the earlier ones. afterSnapshot is true if
 // a snapshot has replaced the entries of all earlier segments.
 func (w *WAL) beginSegment(sequence uint64, afterSnapshot bool) error {
-	f, err := w.fsys.OpenFile(w.segmentFile(sequence), os.O_RDWR|os.O_CREATE|os.O_TRUNC, walFilePerm)
+	f, err := w.fsys.OpenFile(w.segmentFile(sequence), os.O_RDWR|os.O_CREATE|os.O_TRUNC, filePerm)
 	if err != nil {
 		return err
 	}
 	if afterSnapshot {
-		voidWALSegments(w.segments)
+		voidSegments(w.segments)
 	}
 	w.file, w.size = f, 0
-	w.segments = append(w.segments, walSegment{sequence: sequence})
-	header := appendWALHeader(nil, sequence)
-	if err := w.write(w.encode(header, &walFrame{hardState: w.hardState, snapshots: w.snapshots, replaces: afterSnapshot})); err != nil {
+	w.segments = append(w.segments, segment{sequence: sequence})
+	header := appendHeader(nil, sequence)
+	if err := w.write(w.encode(header, &frame{hardState: w.hardState, snapshots: w.snapshots, replaces: afterSnapshot})); err != nil {
 		return err
 	}
 	return w.fsys.SyncDir(w.dir)
@@ -30,13 +30,13 @@ func (w *WAL) beginSegment(sequence uint64, afterSnapshot bool) error {
 
 // encode returns prefix followed by the encoded frame. The caller must write the result at the end of the current segment.
 // The result is valid until the next call.
-func (w *WAL) encode(prefix []byte, f *walFrame) []byte {
+func (w *WAL) encode(prefix []byte, f *frame) []byte {
 	const keptBytes = 1 << 20
 	if cap(w.buffer) > keptBytes {
 		w.buffer = nil
 	}
 	position := w.size + int64(len(prefix))
-	w.buffer = appendWALFrame(append(w.buffer[:0], prefix...), w.segments[len(w.segments)-1].sequence, position, f)
+	w.buffer = appendFrame(append(w.buffer[:0], prefix...), w.segments[len(w.segments)-1].sequence, position, f)
 	return w.buffer
 }
 
@@ -53,20 +53,20 @@ func (w *WAL) write(b []byte) error {
 }
 
 func (w *WAL) writeSnapshot(s Snapshot) error {
-	name := filepath.Join(w.dir, walSnapshotID{index: s.Index, term: s.Term}.file())
-	return disk.ReplaceFile(w.fsys, name, append(encodeWALSnapshotHeader(s), s.Data...), walFilePerm, disk.Durably)
+	name := filepath.Join(w.dir, snapshotID{index: s.Index, term: s.Term}.file())
+	return disk.ReplaceFile(w.fsys, name, append(encodeSnapshotHeader(s), s.Data...), filePerm, disk.Durably)
 }
 
-func (w *WAL) readSnapshot(m walSnapshotID) (Snapshot, error) {
+func (w *WAL) readSnapshot(m snapshotID) (Snapshot, error) {
 	name := filepath.Join(w.dir, m.file())
-	content, err := readWALFile(w.fsys, name, maxWALSnapshotBytes)
+	content, err := readFile(w.fsys, name, maxSnapshotBytes)
 	if disk.IsMissing(err) {
 		return Snapshot{}, &DamageError{File: name, Reason: "it is missing"}
 	}
 	if err != nil {
 		return Snapshot{}, err
 	}
-	s, err := decodeWALSnapshot(content, m)
+	s, err := decodeSnapshot(content, m)
 	if err != nil {
 		return Snapshot{}, &DamageError{File: name, Reason: err.Error()}
 	}
@@ -96,7 +96,7 @@ func (w *WAL) prune() error {
 	}
 	for _, e := range entries {
 		name := e.Name()
-		isSnapshot := strings.HasSuffix(name, walSnapshotSuffix) || strings.HasSuffix(name, walSnapshotSuffix+disk.TmpSuffix)
+		isSnapshot := strings.HasSuffix(name, snapshotSuffix) || strings.HasSuffix(name, snapshotSuffix+disk.TmpSuffix)
 		if isSnapshot && !valid[name] {
 			err = errors.Join(err, w.fsys.Remove(filepath.Join(w.dir, name)))
 		}

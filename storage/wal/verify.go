@@ -8,15 +8,15 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// walVerifyTries is the largest number of times that Verify reads a WAL. A running broker removes old files after each snapshot.
+// verifyTries is the largest number of times that Verify reads a WAL. A running broker removes old files after each snapshot.
 // Verify may mistake such a removal for damage, and therefore retries.
-const walVerifyTries = 5
+const verifyTries = 5
 
 // Verify checks a metadata log: the checksums of all frames, the order of the entries, and the snapshots that the log
 // lists. It writes nothing, and may run while a broker uses the log. It returns an error if a file cannot be read at
 // all, or if the directory has no metadata log.
 func Verify(fsys disk.FS, dir string) (found []disk.Damage, err error) {
-	for range walVerifyTries {
+	for range verifyTries {
 		w := &WAL{fsys: fsys, dir: dir}
 		if found, err = w.verify(); len(found) == 0 && !disk.IsMissing(err) {
 			break
@@ -65,7 +65,7 @@ func (w *WAL) verify() (damages []disk.Damage, err error) {
 // lostSegment returns a *DamageError if the newest segment is missing or empty, as far as the snapshots show it: a snapshot is newer
 // than those that the segments list, and a listed one is gone. The WAL removes a snapshot only after a new segment has
 // replaced the list.
-func (w *WAL) lostSegment(found *walFound) error {
+func (w *WAL) lostSegment(found *contents) error {
 	listed, segments := found.replay.snapshots, found.replay.segments
 	if len(listed) == 0 {
 		return nil

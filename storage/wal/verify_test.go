@@ -10,11 +10,11 @@ import (
 )
 
 func TestVerifyFindsEachFlippedBit(t *testing.T) {
-	fsys := newWALDisk(t)
+	fsys := newDisk(t)
 	if _, err := wal.Verify(fsys, "/data"); err == nil {
 		t.Error("Verify of a directory without segments returned nil, want an error")
 	}
-	script := walScript(rand.New(rand.NewPCG(3, 3)), 25)
+	script := randomScript(rand.New(rand.NewPCG(3, 3)), 25)
 	if _, err := play(fsys, script); err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +47,8 @@ func TestVerifyFindsEachFlippedBit(t *testing.T) {
 }
 
 func TestVerifyMarksUnfinishedAppendAsTail(t *testing.T) {
-	fsys := newWALDisk(t)
-	if _, err := play(fsys, walScript(rand.New(rand.NewPCG(3, 3)), 25)); err != nil {
+	fsys := newDisk(t)
+	if _, err := play(fsys, randomScript(rand.New(rand.NewPCG(3, 3)), 25)); err != nil {
 		t.Fatal(err)
 	}
 	var last string
@@ -70,7 +70,7 @@ func TestVerifyMarksUnfinishedAppendAsTail(t *testing.T) {
 }
 
 func TestVerifyNamesMissingNewestSegment(t *testing.T) {
-	fsys := newWALDisk(t)
+	fsys := newDisk(t)
 	w, _, err := wal.Open(fsys, walDir, wal.DefaultConfig())
 	if err != nil {
 		t.Fatal(err)

@@ -10,22 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/storage/disk"
 )
 
-// WAL stores the metadata log, which is a Raft log: its entries, its hard state (term, vote, commit index) and its
-// snapshots. The WAL does not decode any of them.
-//
-//	DIR/__cluster_metadata/
-//	  00000000000000000007.wal           segments, numbered without gaps; Append writes to the last one
-//	  00000000000000000008.wal
-//	  00000000000000004711-0000000000000003.snapshot       index and term; the newest two are kept
-//
-// Each Append writes one frame with a checksum, and syncs it before the next frame is written. So a crash can leave
-// only the last frame unfinished. If the last frame is invalid, Open treats it as an Append that was never
-// acknowledged, and truncates the log before this frame. Any other invalid bytes are damage: Open returns an error and changes nothing.
-//
-// The first frame of a segment repeats the hard state and lists the valid snapshots, so a segment can be read without
-// the earlier ones. After a snapshot is written, a new segment begins. The snapshot is valid once this segment lists
-// it. A segment is removed once the older of the two snapshots covers all its entries. So if the newest snapshot is
-// unreadable, Open can use the older one and the entries after it.
+// WAL is an open metadata log.
 //
 // After any disk error the WAL is broken, and each call returns that error. The WAL does not retry, because it cannot know
 // what a failed sync wrote, and a second sync may report success wrongly. Only one goroutine may use the WAL at a time.
@@ -34,11 +19,11 @@ type WAL struct {
 	dir  string
 	cfg  Config
 
-	segments  []walSegment // oldest first, never empty
-	file      disk.File    // last segment
+	segments  []segment // oldest first, never empty
+	file      disk.File // last segment
 	size      int64
 	hardState []byte
-	snapshots []walSnapshotID // valid snapshots, oldest first
+	snapshots []snapshotID // valid snapshots, oldest first
 	lastIndex uint64
 	buffer    []byte // memory for the encoded frame, reused for the next one
 	err       error
@@ -92,7 +77,7 @@ func (d *DamageError) Error() string {
 	return fmt.Sprintf("metadata log: %s is damaged at byte %d: %s; no file was changed", d.File, d.Position, d.Reason)
 }
 
-type walSegment struct {
+type segment struct {
 	sequence uint64
 	maxIndex uint64 // largest index of its entries
 }
@@ -117,7 +102,7 @@ func Open(fsys disk.FS, dir string, cfg Config) (*WAL, State, error) {
 
 // makeDir creates the directory, and makes its entry in the parent durable.
 func (w *WAL) makeDir() error {
-	if err := w.fsys.MkdirAll(w.dir, walDirPerm); err != nil {
+	if err := w.fsys.MkdirAll(w.dir, dirPerm); err != nil {
 		return err
 	}
 	return w.fsys.SyncDir(filepath.Dir(w.dir)) // needed even if MkdirAll did nothing: an earlier process may have died before SyncDir
@@ -142,15 +127,15 @@ func (w *WAL) Append(hardState []byte, entries []Entry) error {
 		}
 		last, bytes = e.Index, bytes+len(e.Data)
 	}
-	if bytes > maxWALAppendBytes {
-		return fmt.Errorf("append to metadata log: %d bytes exceed the limit of %d", bytes, maxWALAppendBytes)
+	if bytes > maxAppendBytes {
+		return fmt.Errorf("append to metadata log: %d bytes exceed the limit of %d", bytes, maxAppendBytes)
 	}
 	if w.size >= w.cfg.SegmentBytes {
 		if err := w.roll(false); err != nil {
 			return err
 		}
 	}
-	if err := w.write(w.encode(nil, &walFrame{hardState: hardState, entries: entries})); err != nil {
+	if err := w.write(w.encode(nil, &frame{hardState: hardState, entries: entries})); err != nil {
 		return w.fail("append", err)
 	}
 	if hardState != nil {
@@ -195,9 +180,9 @@ func (w *WAL) snapshot(s Snapshot, hardState []byte, replaces bool) error {
 	if err := w.writeSnapshot(s); err != nil {
 		return w.fail("snapshot", err)
 	}
-	mark := walSnapshotID{index: s.Index, term: s.Term}
+	mark := snapshotID{index: s.Index, term: s.Term}
 	if replaces {
-		w.snapshots, w.lastIndex = []walSnapshotID{mark}, s.Index
+		w.snapshots, w.lastIndex = []snapshotID{mark}, s.Index
 	} else {
 		w.snapshots = append(slices.Clone(w.snapshots[max(0, len(w.snapshots)-1):]), mark)
 	}

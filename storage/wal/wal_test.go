@@ -20,8 +20,8 @@ import (
 
 func TestOpenReturnsWrittenState(t *testing.T) {
 	for seed := range sample(200) {
-		script := walScript(rand.New(rand.NewPCG(uint64(seed), 1)), 25)
-		fsys := newWALDisk(t)
+		script := randomScript(rand.New(rand.NewPCG(uint64(seed), 1)), 25)
+		fsys := newDisk(t)
 		for done := range script { // open the WAL again for each call
 			w, state, err := wal.Open(fsys, walDir, smallWAL)
 			if err != nil {
@@ -44,14 +44,14 @@ func TestPowerCutLeavesEachWALAppendWholeOrAbsent(t *testing.T) {
 	for seed := range sample(8) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 2))
-			script := walScript(rng, 18)
-			whole := newWALDisk(t)
+			script := randomScript(rng, 18)
+			whole := newDisk(t)
 			before := whole.Steps()
 			if _, err := play(whole, script); err != nil {
 				t.Fatal(err)
 			}
 			for n := before + 1; n <= whole.Steps(); n++ {
-				fsys := newWALDisk(t)
+				fsys := newDisk(t)
 				fsys.AfterStep(n, nil)
 				done, _ := play(fsys, script)
 				for range 12 {
@@ -67,14 +67,14 @@ func TestPowerCutLeavesEachWALAppendWholeOrAbsent(t *testing.T) {
 
 func TestWALStateFoundAfterKillSurvivesPowerCut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 3))
-	script := walScript(rng, 18)
-	whole := newWALDisk(t)
+	script := randomScript(rng, 18)
+	whole := newDisk(t)
 	before := whole.Steps()
 	if _, err := play(whole, script); err != nil {
 		t.Fatal(err)
 	}
 	for n := before + 1; n <= whole.Steps(); n++ {
-		fsys := newWALDisk(t)
+		fsys := newDisk(t)
 		fsys.AfterStep(n, nil)
 		_, _ = play(fsys, script)
 		killed := fsys.Kill()
@@ -94,13 +94,13 @@ func TestWALStateFoundAfterKillSurvivesPowerCut(t *testing.T) {
 
 func TestWALStopsAndLosesNothingIfAnyDiskCallFails(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 4))
-	script := walScript(rng, 18)
-	whole := faultfs.New(newWALDisk(t))
+	script := randomScript(rng, 18)
+	whole := faultfs.New(newDisk(t))
 	if _, err := play(whole, script); err != nil {
 		t.Fatal(err)
 	}
 	for n := 1; n <= whole.Calls(faultfs.Any); n++ {
-		disk := newWALDisk(t)
+		disk := newDisk(t)
 		fsys := faultfs.New(disk)
 		fsys.Fail(faultfs.Rule{Nth: n, Short: rng.IntN(60)})
 		w, _, err := wal.Open(fsys, walDir, smallWAL)
@@ -129,13 +129,13 @@ func TestWALStopsAndLosesNothingIfAnyDiskCallFails(t *testing.T) {
 
 func TestWALStateFoundAfterFailedSyncSurvivesPowerCut(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 8))
-	script := walScript(rng, 18)
-	whole := faultfs.New(newWALDisk(t))
+	script := randomScript(rng, 18)
+	whole := faultfs.New(newDisk(t))
 	if _, err := play(whole, script); err != nil {
 		t.Fatal(err)
 	}
 	for n := 1; n <= whole.Calls(faultfs.Sync); n++ {
-		fsys := newWALDisk(t)
+		fsys := newDisk(t)
 		fsys.FailSync(n, syscall.EIO)
 		done, err := play(fsys, script)
 		if !errors.Is(err, syscall.EIO) {
@@ -154,8 +154,8 @@ func TestWALStateFoundAfterFailedSyncSurvivesPowerCut(t *testing.T) {
 
 func TestOpenRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 5))
-	script := walScript(rng, 12)
-	disk := newWALDisk(t)
+	script := randomScript(rng, 12)
+	disk := newDisk(t)
 	if _, err := play(disk, script); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestOpenRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 		for i := range content {
 			damaged := slices.Clone(content)
 			damaged[i] ^= 1 << rng.IntN(8)
-			fsys := newWALDisk(t)
+			fsys := newDisk(t)
 			if err := fsys.MkdirAll(walDir, 0); err != nil {
 				t.Fatal(err)
 			}
@@ -205,7 +205,7 @@ func TestOpenRejectsFlippedBitExceptInLastAppend(t *testing.T) {
 }
 
 func TestOpenSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
-	disk := newWALDisk(t)
+	disk := newDisk(t)
 	w := openWAL(t, disk)
 	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("one")}))
 	must(t, w.Append(nil, []wal.Entry{{2, 1, []byte("b")}, {3, 1, []byte("c")}}))
@@ -228,7 +228,7 @@ func TestOpenSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
 	}
 
 	// A snapshot from another broker replaces all entries, so an older snapshot cannot be used in its place.
-	disk = newWALDisk(t)
+	disk = newDisk(t)
 	w = openWAL(t, disk)
 	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 9, Term: 1}))
@@ -238,7 +238,7 @@ func TestOpenSkipsUnreadableSnapshotIfEntriesCoverIt(t *testing.T) {
 }
 
 func TestWALKeepsTwoSnapshotsAndTheirSegments(t *testing.T) {
-	disk := newWALDisk(t)
+	disk := newDisk(t)
 	w := openWAL(t, disk)
 	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 	for i := uint64(2); i < 300; i++ {
@@ -267,7 +267,7 @@ func TestOpenRejectsMissingSegment(t *testing.T) {
 		1: "00000000000000000002.wal", // the first segment that is left: the entries before it are missing
 		2: "00000000000000000002.wal", // the missing segment
 	} {
-		disk := newWALDisk(t)
+		disk := newDisk(t)
 		w := openWAL(t, disk)
 		must(t, w.Append([]byte("h"), []wal.Entry{{1, 1, make([]byte, 500)}}))
 		must(t, w.Append(nil, []wal.Entry{{2, 1, make([]byte, 500)}}))
@@ -284,7 +284,7 @@ func TestOpenRejectsMissingSegment(t *testing.T) {
 		expectDamage(t, disk, want)
 	}
 
-	disk := newWALDisk(t)
+	disk := newDisk(t)
 	w := openWAL(t, disk)
 	must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
 	must(t, w.Close())
@@ -293,7 +293,7 @@ func TestOpenRejectsMissingSegment(t *testing.T) {
 }
 
 func TestOpenTruncatesZerosAfterLastFrame(t *testing.T) {
-	disk := newWALDisk(t)
+	disk := newDisk(t)
 	w := openWAL(t, disk)
 	must(t, w.Append([]byte("h"), []wal.Entry{{1, 1, []byte("a")}}))
 	must(t, w.Close())
@@ -314,7 +314,7 @@ func TestOpenTruncatesZerosAfterLastFrame(t *testing.T) {
 }
 
 func TestWALRejectsEntriesWithGaps(t *testing.T) {
-	w := openWAL(t, newWALDisk(t))
+	w := openWAL(t, newDisk(t))
 	for i, err := range []error{
 		w.Append(nil, []wal.Entry{{Index: 0}}),
 		w.Append(nil, []wal.Entry{{Index: 2}}),
@@ -336,7 +336,7 @@ func TestWALRejectsEntriesWithGaps(t *testing.T) {
 
 // storage/FORMAT.md describes these bytes. A change of the format needs a new version.
 func TestWALFilesMatchFormat(t *testing.T) {
-	disk := newWALDisk(t)
+	disk := newDisk(t)
 	w := openWAL(t, disk)
 	must(t, w.InstallSnapshot([]byte("hs"), wal.Snapshot{Index: 1, Term: 1, Data: []byte("image")}))
 	must(t, w.Append([]byte("h2"), []wal.Entry{{2, 1, []byte("b")}}))
@@ -359,8 +359,8 @@ func TestWALFilesMatchFormat(t *testing.T) {
 }
 
 func FuzzOpen(f *testing.F) {
-	disk := newWALDisk(f)
-	if _, err := play(disk, walScript(rand.New(rand.NewPCG(1, 6)), 6)); err != nil {
+	disk := newDisk(f)
+	if _, err := play(disk, randomScript(rand.New(rand.NewPCG(1, 6)), 6)); err != nil {
 		f.Fatal(err)
 	}
 	entries, _ := disk.ReadDir(walDir)
@@ -375,7 +375,7 @@ func FuzzOpen(f *testing.F) {
 		f.Add(content, strings.HasSuffix(e.Name(), ".snapshot"))
 	}
 	f.Fuzz(func(t *testing.T, content []byte, snapshot bool) {
-		fsys := newWALDisk(t)
+		fsys := newDisk(t)
 		if snapshot {
 			w := openWAL(t, fsys)
 			must(t, w.InstallSnapshot([]byte("h"), wal.Snapshot{Index: 1, Term: 1}))
