@@ -39,6 +39,7 @@ linters:
           files:
             - "**/cluster/replica/*.go"
             - "**/cluster/metadata/*.go"
+            - "**/cluster/settings/*.go"
             - "**/cluster/balance/*.go"
             - "**/cluster/group/*.go"
             - "**/cluster/txn/*.go"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -66,7 +66,7 @@ func (b *Broker) MoveToLogDir(tp wire.TopicPartition, path string) error {
 func (b *Broker) validateCordons(request wire.AlterConfigs) error {
 	for _, change := range request.Changes {
 		adds := change.Value != nil && *change.Value != "" && (change.Op == wire.OpSet || change.Op == wire.OpAppend)
-		if request.Resource.Type != wire.ConfigBroker || change.Name != metadata.KeyCordonedDirs || !adds {
+		if request.Resource.Type != wire.ConfigBroker || change.Name != settings.KeyCordonedDirs || !adds {
 			continue
 		}
 		if !b.sys.Image.Load().SupportsDirMoves() {

@@ -1,7 +1,7 @@
 package actors
 
 import (
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,7 +30,7 @@ func (b *Broker) warnOfIgnoredTopicKeys(topics []wire.NewTopic, created []wire.C
 
 // warnOfIgnored logs a key if it has no effect, at most once a minute. MirrorMaker sets the same keys for many topics.
 func (b *Broker) warnOfIgnored(resource wire.ConfigResource, key string) {
-	reason, ignored := metadata.WhyIgnored(resource.Type, key)
+	reason, ignored := settings.WhyIgnored(resource.Type, key)
 	if !ignored {
 		return
 	}

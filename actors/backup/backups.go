@@ -19,6 +19,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/tier"
 	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
@@ -60,11 +61,11 @@ type Config struct {
 
 // Place returns where a broker with the given configuration stores backups. The URL is "" if the configuration has none.
 func Place(static map[string]string) (url string, access objects.Access) {
-	return static[metadata.KeyBackupURL], objects.Access{
-		Endpoint: static[metadata.KeyBackupEndpoint], Region: static[metadata.KeyBackupRegion], Credentials: static[metadata.KeyBackupCredentials],
-		AccessKeyID: static[metadata.KeyBackupAccessKeyID], SecretAccessKey: wire.NewSecret(static[metadata.KeyBackupSecretKey]),
-		SessionToken: wire.NewSecret(static[metadata.KeyBackupToken]),
-		Addressing:   static[metadata.KeyBackupAddressing], KMSKeyID: static[metadata.KeyBackupKMSKeyID],
+	return static[settings.KeyBackupURL], objects.Access{
+		Endpoint: static[settings.KeyBackupEndpoint], Region: static[settings.KeyBackupRegion], Credentials: static[settings.KeyBackupCredentials],
+		AccessKeyID: static[settings.KeyBackupAccessKeyID], SecretAccessKey: wire.NewSecret(static[settings.KeyBackupSecretKey]),
+		SessionToken: wire.NewSecret(static[settings.KeyBackupToken]),
+		Addressing:   static[settings.KeyBackupAddressing], KMSKeyID: static[settings.KeyBackupKMSKeyID],
 	}
 }
 
@@ -73,10 +74,10 @@ func Start(cfg Config) (b *Backups, err error) {
 	if cfg.OpenStore == nil {
 		cfg.OpenStore = objects.Open
 	}
-	b = &Backups{Config: cfg, key: wire.NewSecret(cfg.Static[metadata.KeyBackupKey]), keeper: archive.NewKeeper()}
+	b = &Backups{Config: cfg, key: wire.NewSecret(cfg.Static[settings.KeyBackupKey]), keeper: archive.NewKeeper()}
 	if b.url, b.access = Place(cfg.Static); b.url != "" {
 		if b.url, err = objects.ParseURL(b.url); err != nil {
-			return nil, fmt.Errorf("%s: %w", metadata.KeyBackupURL, err)
+			return nil, fmt.Errorf("%s: %w", settings.KeyBackupURL, err)
 		}
 	}
 	b.ctx, b.stop = context.WithCancel(cfg.Sys.Lost())

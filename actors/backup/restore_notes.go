@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
@@ -86,11 +87,11 @@ func (l topicList) notesOnTiers() (notes []string) {
 
 // notesOnExpiry says how long the hold lasts, and what expires afterwards. The backup has the given age.
 func (l topicList) notesOnExpiry(hold, age time.Duration, offsets bool) (notes []string) {
-	length := cmp.Or(amount.Readable(metadata.KeyRestoreHold, strconv.FormatInt(hold.Milliseconds(), 10)), hold.String())
+	length := cmp.Or(amount.Readable(settings.KeyRestoreHold, strconv.FormatInt(hold.Milliseconds(), 10)), hold.String())
 	first := fmt.Sprintf("nothing that is restored expires by time for %s after the restore; %s ends this hold earlier", length, endHold)
 	when, keep := "after the hold", `run "troupe topic alter TOPIC --config retention.ms=-1" before`
 	if hold == 0 {
-		first = "this restore gets no hold: that needs " + metadata.KeyRestoreHold + ` above 0, and "troupe cluster finish-upgrade" after an upgrade`
+		first = "this restore gets no hold: that needs " + settings.KeyRestoreHold + ` above 0, and "troupe cluster finish-upgrade" after an upgrade`
 		when, keep = "right after the restore", "start over with --config retention.ms=-1"
 	}
 	aging := l.where(func(t *restoredTopic) bool { return t.bytes > 0 && t.ExpiresByAge() })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/balance"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/wal"
 	"github.com/troupe-mq/troupe/wire"
@@ -42,7 +43,7 @@ func BenchmarkBalanceMillionPartitions(b *testing.B) {
 		join(id + 1)
 	}
 	for n := range topics {
-		do(metadata.CreateTopics{Topics: []wire.NewTopic{{Name: fmt.Sprint("t", n), Partitions: metadata.MaxPartitionsPerRequest, ReplicationFactor: 3}}})
+		do(metadata.CreateTopics{Topics: []wire.NewTopic{{Name: fmt.Sprint("t", n), Partitions: settings.MaxPartitionsPerRequest, ReplicationFactor: 3}}})
 	}
 	join(brokers)
 	rules := reportedBalancer(r.image.Load(), cfg.now())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/recording"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,7 +31,7 @@ func (d *decider) Recordings() []*recording.Recording {
 	}
 	static, silent, started := make(map[string]string), make(map[wire.BrokerID]bool), make(map[wire.BrokerID]bool)
 	for name, value := range m.env.Static {
-		if key, known := metadata.LookupBrokerKey(name); known && !key.Sensitive {
+		if key, known := settings.LookupBrokerKey(name); known && !key.Sensitive {
 			static[name] = value
 		}
 	}

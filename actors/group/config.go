@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/group"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -53,21 +54,21 @@ func (g *Groups) configOf(id wire.GroupID) group.Config {
 		n, _ := strconv.ParseInt(s.Value, 10, 64) // validated when it was set
 		duration := time.Duration(n) * time.Millisecond
 		switch s.Key {
-		case metadata.KeyGroupSessionTimeout:
+		case settings.KeyGroupSessionTimeout:
 			c.ConsumerSessionTimeout = duration
-		case metadata.KeyGroupHeartbeatInterval:
+		case settings.KeyGroupHeartbeatInterval:
 			c.ConsumerHeartbeatInterval = duration
-		case metadata.KeyStreamsSessionTimeout:
+		case settings.KeyStreamsSessionTimeout:
 			c.StreamsSessionTimeout = duration
-		case metadata.KeyStreamsHeartbeatInterval:
+		case settings.KeyStreamsHeartbeatInterval:
 			c.StreamsHeartbeatInterval = duration
-		case metadata.KeyStreamsStandbys:
+		case settings.KeyStreamsStandbys:
 			c.StreamsStandbys = int(n)
-		case metadata.KeyStreamsInitialDelay:
+		case settings.KeyStreamsInitialDelay:
 			c.StreamsInitialDelay = duration
-		case metadata.KeyShareSessionTimeout:
+		case settings.KeyShareSessionTimeout:
 			c.ShareSessionTimeout = duration
-		case metadata.KeyShareHeartbeatInterval:
+		case settings.KeyShareHeartbeatInterval:
 			c.ShareHeartbeatInterval = duration
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -316,7 +317,7 @@ func (s *steward) mark(ctx context.Context, progress mirror.Progress, asked time
 			}
 		}
 	}
-	for part := range slices.Chunk(reached, metadata.MaxPartitionsPerRequest) {
+	for part := range slices.Chunk(reached, settings.MaxPartitionsPerRequest) {
 		_ = s.Controller.AskForError(ctx, metadata.MarkMirror{MirrorVersion: s.version, Reached: part}) // after a failure, the marks are still due
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/share"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -27,7 +28,7 @@ func (ps *Partitions) ShareLockDuration(group wire.GroupID) time.Duration {
 // shareConfigOf returns the settings of a share group. The settings of the group replace those of the broker.
 func shareConfigOf(image *metadata.Local, group wire.GroupID) shareConfig {
 	c := shareConfig{Config: share.DefaultConfig(), reset: share.Reset{At: wire.LatestTimestamp}}
-	c.MaxPause = time.Hour // default of metadata.KeyShareMaxPause
+	c.MaxPause = time.Hour // default of settings.KeyShareMaxPause
 	for _, key := range []string{"group.share.record.lock.duration.ms", "group.share.delivery.count.limit", "group.share.partition.max.record.locks"} {
 		value, _ := image.Value(key)
 		c.set(key, value)
@@ -44,23 +45,23 @@ func shareConfigOf(image *metadata.Local, group wire.GroupID) shareConfig {
 func (c *shareConfig) set(key, value string) {
 	number := func() int { n, _ := strconv.Atoi(value); return n }
 	switch key {
-	case metadata.KeyShareLockDuration, "group.share.record.lock.duration.ms":
+	case settings.KeyShareLockDuration, "group.share.record.lock.duration.ms":
 		c.LockDuration = time.Duration(number()) * time.Millisecond
-	case metadata.KeyShareDeliveryLimit, "group.share.delivery.count.limit":
+	case settings.KeyShareDeliveryLimit, "group.share.delivery.count.limit":
 		c.MaxDeliveries = number()
-	case metadata.KeyShareMaxLocks, "group.share.partition.max.record.locks":
+	case settings.KeyShareMaxLocks, "group.share.partition.max.record.locks":
 		c.MaxLocks = number()
-	case metadata.KeySharePause:
+	case settings.KeySharePause:
 		c.Pause = time.Duration(number()) * time.Millisecond
-	case metadata.KeyShareMaxPause:
+	case settings.KeyShareMaxPause:
 		c.MaxPause = time.Duration(number()) * time.Millisecond
-	case metadata.KeyShareDelay:
+	case settings.KeyShareDelay:
 		c.delay = value
-	case metadata.KeyShareRenew:
+	case settings.KeyShareRenew:
 		c.Renew = value == "true"
-	case metadata.KeyShareOffsetReset:
+	case settings.KeyShareOffsetReset:
 		c.reset, _ = share.ParseReset(value)
-	case metadata.KeyShareIsolation:
+	case settings.KeyShareIsolation:
 		if value == "read_committed" {
 			c.isolation = wire.ReadCommitted
 		}

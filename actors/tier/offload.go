@@ -6,6 +6,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
 // ErrTurnLost means that the tier or the turns of a restore have changed during Offload. That is no fault.
@@ -30,7 +31,7 @@ func (t *Tiers) Offload(f *replica.Filling) error {
 	case errors.Is(err, errLater):
 		return ErrTurnLost
 	case err != nil:
-		return fmt.Errorf("move restored records to %s: %w", metadata.KeyTierURL, err)
+		return fmt.Errorf("move restored records to %s: %w", settings.KeyTierURL, err)
 	}
 	return f.StartAt(v.head.End)
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/actors/twin"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/remote"
@@ -79,12 +80,12 @@ type Config struct {
 
 // Place returns the store of a broker with the given configuration. The URL is "" if the configuration has none.
 func Place(static map[string]string) (url string, access objects.Access) {
-	return static[metadata.KeyTierURL], objects.Access{
-		Endpoint: static[metadata.KeyTierEndpoint], Region: static[metadata.KeyTierRegion],
-		Credentials: static[metadata.KeyTierCredentials], AccessKeyID: static[metadata.KeyTierAccessKeyID],
-		SecretAccessKey: wire.NewSecret(static[metadata.KeyTierSecretKey]),
-		SessionToken:    wire.NewSecret(static[metadata.KeyTierToken]),
-		Addressing:      static[metadata.KeyTierAddressing], KMSKeyID: static[metadata.KeyTierKMSKeyID],
+	return static[settings.KeyTierURL], objects.Access{
+		Endpoint: static[settings.KeyTierEndpoint], Region: static[settings.KeyTierRegion],
+		Credentials: static[settings.KeyTierCredentials], AccessKeyID: static[settings.KeyTierAccessKeyID],
+		SecretAccessKey: wire.NewSecret(static[settings.KeyTierSecretKey]),
+		SessionToken:    wire.NewSecret(static[settings.KeyTierToken]),
+		Addressing:      static[settings.KeyTierAddressing], KMSKeyID: static[settings.KeyTierKMSKeyID],
 	}
 }
 
@@ -118,7 +119,7 @@ func Start(cfg Config) (t *Tiers, err error) {
 func (t *Tiers) open() (err error) {
 	url, access := Place(t.Static)
 	if url == "" {
-		return fmt.Errorf("broker %d has no %s: give it the value that the other brokers have, and restart it", t.Sys.Self, metadata.KeyTierURL)
+		return fmt.Errorf("broker %d has no %s: give it the value that the other brokers have, and restart it", t.Sys.Self, settings.KeyTierURL)
 	}
 	if t.url, err = objects.ParseURL(url); err != nil {
 		return err

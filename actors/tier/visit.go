@@ -9,6 +9,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/remote"
@@ -123,7 +124,7 @@ func (v *visit) manifest() (m *tier.Manifest, err error) {
 		v.loaded, err = v.folder.Manifest(v.ctx, v.loadedName)
 		if errors.Is(err, objects.ErrNotFound) {
 			v.surveyed = 0
-			err = fmt.Errorf("%w; all brokers need the same %s, and a directory must be shared", err, metadata.KeyTierURL)
+			err = fmt.Errorf("%w; all brokers need the same %s, and a directory must be shared", err, settings.KeyTierURL)
 		}
 		if remote.Lacks(err) {
 			err = fmt.Errorf("%w; if the object is lost for good, delete the records below offset %d", err, v.head.End)

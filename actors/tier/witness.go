@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/replica"
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/storage/remote"
 	"github.com/troupe-mq/troupe/wire"
@@ -34,7 +34,7 @@ const (
 	// comparedFor is how long a comparison of the brokers' stores counts.
 	comparedFor = 2 * time.Second
 
-	sameStoreAdvice = "mount the shared directory, or correct " + metadata.KeyTierURL
+	sameStoreAdvice = "mount the shared directory, or correct " + settings.KeyTierURL
 )
 
 // identity is what a broker knows about its store.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/twin"
 	"github.com/troupe-mq/troupe/storage/objects"
 )
@@ -160,7 +161,7 @@ func (w *Watch) report(problem error) {
 		w.warning.Store(nil)
 	} else if sys.Now().Sub(w.fineAt) >= warnAfter {
 		warning := fmt.Sprintf("deletions at %s wait, because the broker cannot look for copies of the cluster there: %v; "+
-			"mend the store, or set %s=0 while it is full", w.URL, problem, metadata.KeyDeleteDelay)
+			"mend the store, or set %s=0 while it is full", w.URL, problem, settings.KeyDeleteDelay)
 		if w.warning.Swap(&warning) == nil {
 			sys.Logger.Warn("deletions wait for the store", "err", warning)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -71,8 +72,8 @@ type alteration struct {
 type resource struct {
 	settings []Setting
 	topic    *topic // nil if the resource is not a topic
-	lookup   func(name string) (*ConfigKey, bool)
-	allowed  func(key *ConfigKey) error
+	lookup   func(name string) (*settings.Key, bool)
+	allowed  func(key *settings.Key) error
 	unknown  func(name string) error
 	// validate checks settings that depend on each other, if one of them changes. It may be nil.
 	validate func(next []Setting, changed func(key string) bool) error
@@ -116,7 +117,7 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 	}
 	if m.Replace {
 		for _, s := range res.settings {
-			if !named[s.Key] && s.Key != keyBalanceMode { // a tool that does not know this key must not turn repairs off
+			if !named[s.Key] && s.Key != settings.KeyBalanceMode { // a tool that does not know this key must not turn repairs off
 				unset = append(unset, s.Key)
 			}
 		}
@@ -156,9 +157,9 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 			return resource{}, wire.Errorf(wire.UnknownTopicOrPartition, "topic %s does not exist", res.Name)
 		}
 		return resource{
-			settings: t.configs, topic: t, lookup: LookupTopicKey,
-			allowed: func(*ConfigKey) error { return nil },
-			unknown: func(name string) error { return unknownKey("topic", name, NearestTopicKey(name)) },
+			settings: t.configs, topic: t, lookup: settings.LookupTopicKey,
+			allowed: func(*settings.Key) error { return nil },
+			unknown: settings.UnknownTopicKey,
 			validate: func(next []Setting, changed func(string) bool) error {
 				return cmp.Or(t.checkCopiedSettings(next), validateCompactionLags(next, a.sources(), changed),
 					a.img.validateTiering(t.name, t.configs, next, a.sources()))
@@ -168,8 +169,8 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 		return a.findGroup(res.Name)
 	case wire.ConfigBroker:
 		r := resource{
-			settings: a.img.allBrokersSettings(), lookup: LookupBrokerKey, allowed: dynamic(res.Name == ""),
-			unknown: func(name string) error { return unknownKey("broker", name, NearestBrokerKey(name)) },
+			settings: a.img.allBrokersSettings(), lookup: settings.LookupBrokerKey, allowed: dynamic(res.Name == ""),
+			unknown: settings.UnknownBrokerKey,
 		}
 		if res.Name == "" {
 			return r, nil
@@ -190,14 +191,14 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 
 // dynamic returns a function that checks whether a broker key can be set while brokers run. allBrokers says whether the
 // key is set for all brokers.
-func dynamic(allBrokers bool) func(*ConfigKey) error {
-	return func(key *ConfigKey) error {
+func dynamic(allBrokers bool) func(*settings.Key) error {
+	return func(key *settings.Key) error {
 		switch {
-		case key.Update == ReadOnly:
+		case key.Update == settings.ReadOnly:
 			return wire.Errorf(wire.InvalidRequest,
 				"%s cannot be changed while the broker runs: "+
 					"change the configuration of the broker and restart the broker", key.Name)
-		case key.Update == ClusterWide && !allBrokers:
+		case key.Update == settings.ClusterWide && !allBrokers:
 			return wire.Errorf(wire.InvalidConfig, "%s has one value for the whole cluster and cannot be set for one broker", key.Name)
 		}
 		return nil
@@ -208,7 +209,7 @@ func dynamic(allBrokers bool) func(*ConfigKey) error {
 // error. The reason is that Kafka's tools remove every key that they may have set before.
 func (a *alteration) remove(res resource, name string) (bool, error) {
 	_, isSet := setting(res.settings, name)
-	if key, known := res.lookup(name); isSet && known && name == keyDurability {
+	if key, known := res.lookup(name); isSet && known && name == settings.KeyDurability {
 		return true, fixedDurability(res, a.inherited(key))
 	}
 	return isSet, nil
@@ -216,11 +217,11 @@ func (a *alteration) remove(res resource, name string) (bool, error) {
 
 // value returns the value that a key has after the change. The change sets the key, adds items to the key's list, or
 // removes items from that list.
-func (a *alteration) value(res resource, key *ConfigKey, change wire.ConfigChange) (string, error) {
+func (a *alteration) value(res resource, key *settings.Key, change wire.ConfigChange) (string, error) {
 	if change.Value == nil {
 		return "", wire.Errorf(wire.InvalidRequest, "configuration %s has no value", key.Name)
 	}
-	if isBalanceKey(key.Name) && !a.img.Balances() {
+	if settings.IsBalanceKey(key.Name) && !a.img.Balances() {
 		return "", ErrBalanceNeedsUpgrade
 	}
 	value := *change.Value
@@ -238,7 +239,7 @@ func (a *alteration) value(res resource, key *ConfigKey, change wire.ConfigChang
 	if err := key.Validate(value); err != nil {
 		return "", err
 	}
-	if key.Name == keyDurability {
+	if key.Name == settings.KeyDurability {
 		return value, fixedDurability(res, value)
 	}
 	return value, nil
@@ -254,21 +255,21 @@ func fixedDurability(res resource, value string) error {
 }
 
 // inherited returns the value that a key has when the resource does not set it.
-func (a *alteration) inherited(key *ConfigKey) string {
-	v, _ := key.inForce(nil, a.sources())
+func (a *alteration) inherited(key *settings.Key) string {
+	v, _ := a.sources().inForce(key, nil)
 	return v.value
 }
 
 func (a *alteration) sources() sources { return a.img.sources(a.static) }
 
 // changedList returns the current list with items added or removed.
-func (a *alteration) changedList(res resource, key *ConfigKey, change wire.ConfigChange) string {
+func (a *alteration) changedList(res resource, key *settings.Key, change wire.ConfigChange) string {
 	current, own := setting(res.settings, key.Name)
 	if !own {
 		current = a.inherited(key)
 	}
-	items := splitList(current)
-	for _, item := range splitList(*change.Value) {
+	items := settings.SplitList(current)
+	for _, item := range settings.SplitList(*change.Value) {
 		at := slices.Index(items, item)
 		switch {
 		case change.Op == wire.OpAppend && at < 0:

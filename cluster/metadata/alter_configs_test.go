@@ -194,3 +194,41 @@ func TestSpacesAroundConfigurationValuesAreIgnored(t *testing.T) {
 		t.Errorf("settings = %v, want %v", got, want)
 	}
 }
+
+func TestClientsCannotSetRefusedValues(t *testing.T) {
+	c := newCluster(t, 3)
+	group := wire.ConfigResource{Type: wire.ConfigGroup, Name: "g"}
+	for _, tc := range []struct {
+		res        wire.ConfigResource
+		key, value string
+		want       wire.ErrorCode
+	}{
+		{brokerOne, "ssl.provider", "Conscrypt", wire.InvalidConfig},
+		{brokerOne, "ssl.provider", "", wire.None},
+		{allBrokers, "principal.builder.class", "com.example.Builder", wire.InvalidConfig},
+		{allBrokers, "principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", wire.None},
+		{allBrokers, "num.io.threads", "16", wire.None},
+		{allBrokers, "config.providers", "env", wire.None},
+		{group, "streams.rack.aware.assignment.tags", "zone", wire.None},
+		{group, "streams.assignor.name", "mine", wire.None},
+		{group, "streams.assignor.name", "sticky", wire.None},
+	} {
+		err := c.alter(tc.res, false, set(tc.key, tc.value))
+		if wire.Code(err) != tc.want || err != nil && !strings.Contains(err.Error(), tc.key) {
+			t.Errorf("change of %s to %q returned %v, want %v, and the key in an error", tc.key, tc.value, err, tc.want)
+		}
+	}
+	if err := c.create("t", 1, 1, "confluent.value.schema.validation", "true").Err; wire.Code(err) != wire.InvalidConfig {
+		t.Errorf("creation of a topic with schema validation returned %v, want INVALID_CONFIG", err)
+	}
+}
+
+func TestRefusedValueFromEarlierVersionIsReplayedAndCanBeRemoved(t *testing.T) {
+	c := newCluster(t, 1)
+	c.write([]Record{&ConfigChanged{Resource: allBrokers, Set: []Setting{{"ssl.provider", "Conscrypt"}}}})
+	for _, change := range []wire.ConfigChange{set("log.retention.ms", "5000"), unset("ssl.provider")} {
+		if err := c.alter(allBrokers, false, change); err != nil {
+			t.Errorf("change of %s returned %v, want no error", change.Name, err)
+		}
+	}
+}

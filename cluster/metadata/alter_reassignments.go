@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -27,7 +28,7 @@ func (c AlterReassignments) Decide(img *Image, env Env) Decision {
 		case err != nil:
 		case seen[p.ref()]:
 			err = wire.Errorf(wire.InvalidRequest, "%s-%d is listed more than once", m.Topic, m.Partition)
-		case len(changes) >= MaxPartitionsPerRequest:
+		case len(changes) >= settings.MaxPartitionsPerRequest:
 			err = tooManyPartitions(len(c.Partitions))
 		default:
 			change, err = c.decide(img, env, t, &p, m.Replicas)
@@ -90,10 +91,10 @@ func (c AlterReassignments) decide(img *Image, env Env, t *topic, p *partition, 
 		return nil, nil
 	}
 	img.reassign(p, target)
-	if len(p.replicas) > MaxReplicas {
+	if len(p.replicas) > settings.MaxReplicas {
 		return nil, wire.Errorf(wire.InvalidReplicaAssignment,
 			"%s-%d would have %d replicas during the reassignment, but at most %d are allowed: move it in several steps",
-			t.name, p.number, len(p.replicas), MaxReplicas)
+			t.name, p.number, len(p.replicas), settings.MaxReplicas)
 	}
 	img.completeReassignment(&r, p)
 	change := r.next(p)
@@ -105,8 +106,8 @@ func (img *Image) validateTarget(t *topic, p *partition, target []wire.BrokerID)
 	invalid := func(format string, args ...any) error {
 		return wire.Errorf(wire.InvalidReplicaAssignment, format, args...)
 	}
-	if len(target) == 0 || len(target) > MaxReplicas {
-		return invalid("%s-%d cannot have %d replicas: between 1 and %d are possible", t.name, p.number, len(target), MaxReplicas)
+	if len(target) == 0 || len(target) > settings.MaxReplicas {
+		return invalid("%s-%d cannot have %d replicas: between 1 and %d are possible", t.name, p.number, len(target), settings.MaxReplicas)
 	}
 	for i, id := range target {
 		b := img.broker(id)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -164,7 +165,7 @@ func (d *draft) newPartitions(t *topic, list []NewPartition) ([]partition, error
 	added := make([]partition, len(list))
 	for i, n := range list {
 		p := partition{topic: t.number, number: t.partitions + int32(i), replicas: n.Replicas}
-		if len(n.Replicas) == 0 || len(n.Replicas) > MaxReplicas {
+		if len(n.Replicas) == 0 || len(n.Replicas) > settings.MaxReplicas {
 			return nil, mismatch("%s-%d cannot have %d replicas", t.name, p.number, len(n.Replicas))
 		}
 		for j, id := range n.Replicas {
@@ -216,10 +217,10 @@ func (r *ConfigChanged) apply(d *draft) error {
 	}
 }
 
-func (d *draft) setBrokerConfigs(id wire.BrokerID, settings []Setting) {
+func (d *draft) setBrokerConfigs(id wire.BrokerID, own []Setting) {
 	next := slices.DeleteFunc(slices.Clone(d.brokerConfigs), func(c brokerConfig) bool { return c.broker == id })
-	if len(settings) > 0 {
-		next = append(next, brokerConfig{id, settings})
+	if len(own) > 0 {
+		next = append(next, brokerConfig{id, own})
 		slices.SortFunc(next, func(a, b brokerConfig) int { return cmp.Compare(a.broker, b.broker) })
 	}
 	d.brokerConfigs = next

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -101,7 +102,7 @@ func (d *draft) changePartitions(changes []PartitionChange) (*topic, error) {
 // assign replaces the replicas of a partition with those of the record. The record also has a new ISR, ELR and
 // last known ELR, because these sets name replicas by their positions in the list of replicas (see ReplicaSet).
 func (d *draft) assign(p *partition, c PartitionChange) error {
-	if len(c.Replicas) == 0 || len(c.Replicas) > MaxReplicas {
+	if len(c.Replicas) == 0 || len(c.Replicas) > settings.MaxReplicas {
 		return mismatch("partition %d cannot have %d replicas", p.number, len(c.Replicas))
 	}
 	for i, id := range c.Replicas {

@@ -3,6 +3,7 @@ package metadata
 import (
 	"iter"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -19,15 +20,13 @@ type BalanceLeaders struct {
 // BalanceBatch is the default of BalanceLeaders.Limit. Each move costs the clients of the partition a retry.
 const BalanceBatch = 500
 
-const keyAutoRebalance = "auto.leader.rebalance.enable"
-
 // Decide implements Command.
 func (c BalanceLeaders) Decide(img *Image, env Env) Decision {
-	if enabled, valid := parseBool(env.Static[keyAutoRebalance]); valid && !enabled {
+	if enabled, valid := settings.ParseBool(env.Static[settings.KeyAutoRebalance]); valid && !enabled {
 		return Decision{Reply: 0}
 	}
 	limit := int(c.Limit)
-	if limit <= 0 || limit > MaxPartitionsPerRequest {
+	if limit <= 0 || limit > settings.MaxPartitionsPerRequest {
 		limit = BalanceBatch
 	}
 	to := make(map[wire.BrokerID]bool, len(c.To))

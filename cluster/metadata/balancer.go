@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -74,7 +75,7 @@ func (img *Image) BalanceIntervals() (round, report time.Duration) {
 }
 
 func (img *Image) goneAfter() time.Duration {
-	return durationOrMax(brokerNumber(keyBalanceGone, img.sources(nil)))
+	return durationOrMax(brokerNumber(settings.KeyBalanceGone, img.sources(nil)))
 }
 
 // Observe updates the clocks of the Balancer. The caller passes each image in which a broker has changed, so that a broker which

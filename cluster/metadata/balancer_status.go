@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -59,7 +60,7 @@ func (b *Balancer) Preview(img *Image, without []wire.BrokerID, now time.Time) (
 func (in *input) status(shares []balance.Share, next []balance.Move, blockers []balance.Blocker) wire.Balance {
 	img := in.img
 	s := wire.Balance{Mode: in.Settings.Mode.String(), NeedsUpgrade: !img.Balances(), Brokers: in.brokerShares(shares)}
-	_, s.ModeSet = setting(img.clusterConfigs, keyBalanceMode)
+	_, s.ModeSet = setting(img.clusterConfigs, settings.KeyBalanceMode)
 	s.Running, s.RunningLeftOut = shortened(in.running(), 0)
 	next, s.NextLeftOut = shortened(next, 0)
 	for i := range next {

@@ -2,6 +2,8 @@ package metadata
 
 import (
 	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
 const hundredMiB = "104857600"
@@ -16,7 +18,7 @@ func TestBatchLimitIsAtMostWhatBrokersCanSendEachOther(t *testing.T) {
 			t.Errorf("limit with 100 MiB in %s = %d, want 60 MiB", source, topic.Limits.MaxBatchBytes)
 		}
 	}
-	if err := ValidateBrokerConfig("message.max.bytes", hundredMiB); err != nil {
+	if err := settings.ValidateBrokerConfig("message.max.bytes", hundredMiB); err != nil {
 		t.Errorf("validation of message.max.bytes = %v, want no error", err)
 	}
 	expect("own", "the topic", nil)

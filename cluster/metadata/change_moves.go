@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -28,7 +29,7 @@ func (c ChangeMoves) Decide(img *Image, env Env) Decision {
 	seen := make(map[PartitionRef]bool, len(c.Begin)+len(c.Cancel))
 	planned := func(tp wire.TopicPartition, epoch wire.PartitionEpoch) (*topic, partition, bool) {
 		t, p, ok := img.partition(tp.Topic, tp.Partition)
-		ok = ok && p.partitionEpoch == epoch && !seen[p.ref()] && len(changes) < MaxPartitionsPerRequest
+		ok = ok && p.partitionEpoch == epoch && !seen[p.ref()] && len(changes) < settings.MaxPartitionsPerRequest
 		seen[p.ref()] = true
 		return t, p, ok
 	}
@@ -122,7 +123,7 @@ func (img *Image) beginMove(r *rules, m *balance.Move, p *partition) bool {
 		p.removeFromSets(p.member(m.To))
 		p.dirs, p.assigned, p.unclean = slices.Clone(p.dirs), true, false
 		p.leaderEpoch++
-	case p.member(m.To) != 0 || len(p.replicas) == MaxReplicas:
+	case p.member(m.To) != 0 || len(p.replicas) == settings.MaxReplicas:
 		return false
 	default:
 		img.reassign(p, m.Target)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -133,7 +134,7 @@ func TestControllerRefusesPlanThatIsOutOfDate(t *testing.T) {
 		"target is cordoned": func(c *cluster, _ wire.TopicID) {
 			c.mark(4, func(m *BrokerMarked) { m.Directories[0].Cordoned = true })
 		},
-		"mode is repair": func(c *cluster, _ wire.TopicID) { c.mustSet(allBrokers, keyBalanceMode, "repair") },
+		"mode is repair": func(c *cluster, _ wire.TopicID) { c.mustSet(allBrokers, settings.KeyBalanceMode, "repair") },
 		"version is old": func(c *cluster, _ wire.TopicID) { c.beforePlanner() },
 		"topic is pinned": func(c *cluster, _ wire.TopicID) {
 			c.do(CreatePartitions{Topics: []wire.MorePartitions{{Topic: "t", Count: 2, Assignment: [][]wire.BrokerID{{1, 2, 3}}}}})
@@ -194,7 +195,7 @@ func TestPinnedTopicIsRepairedUnlessModeIsOffAndAlwaysDrained(t *testing.T) {
 	c.expectEvent(wire.EventBrokerGone, 3, "balance.gone.ms")
 	c.do(RemoveBroker{Broker: 2})
 	for mode, repairs := range map[string]int{"off": 0, "repair": 1, "full": 1} {
-		c.mustSet(allBrokers, keyBalanceMode, mode)
+		c.mustSet(allBrokers, settings.KeyBalanceMode, mode)
 		if d := c.plan(id, balance.Repair, 3, 4).Decide(c.img, c.env); d.Reply != repairs {
 			t.Errorf("repairs in mode %s = %v, want %d", mode, d.Reply, repairs)
 		}
@@ -313,9 +314,9 @@ func TestRunningMoveFollowsChangedRates(t *testing.T) {
 	c.do(RemoveBroker{Broker: 3})
 	c.do(c.plan(a, balance.Drain, 3, 4))
 	c.do(c.plan(b, balance.Drain, 3, 4))
-	c.mustSet(allBrokers, keyBalanceRate, "1000")
+	c.mustSet(allBrokers, settings.KeyBalanceRate, "1000")
 	c.expectRate(a, 1)
-	c.mustSet(allBrokers, keyBalanceRate, "100000000")
+	c.mustSet(allBrokers, settings.KeyBalanceRate, "100000000")
 	c.expectRate(a, 2000)
 	c.do(RemoveBroker{Broker: 3, Rate: 600})
 	c.do(RemoveBroker{Broker: 3}) // a released command line repeats the request without a rate
@@ -400,8 +401,8 @@ func TestNothingOfThePlannerIsWrittenBeforeUpgradeIsFinished(t *testing.T) {
 	c.do(ReleaseTopics{All: true})
 	c.fence(true, 3)
 	c.mark(3, func(m *BrokerMarked) { m.Gone = true })
-	if err := c.alter(allBrokers, false, set(keyBalanceMode, "full")); wire.Code(err) != wire.UnsupportedVersion {
-		t.Errorf("change of %s = %v, want UNSUPPORTED_VERSION", keyBalanceMode, err)
+	if err := c.alter(allBrokers, false, set(settings.KeyBalanceMode, "full")); wire.Code(err) != wire.UnsupportedVersion {
+		t.Errorf("change of %s = %v, want UNSUPPORTED_VERSION", settings.KeyBalanceMode, err)
 	}
 	if reply := c.do(RemoveBroker{Broker: 3, Rate: 1}).(RemovedBroker); wire.Code(reply.Err) != wire.UnsupportedVersion {
 		t.Errorf("removal with a rate = %+v, want UNSUPPORTED_VERSION", reply)
@@ -434,7 +435,7 @@ func TestNewClusterBalancesUnlessItsFirstBrokerSaysOtherwise(t *testing.T) {
 	if err := c.alter(allBrokers, true, set("log.retention.ms", "5")); err != nil || c.img.balanceMode() != balance.ModeFull {
 		t.Errorf("mode of a new cluster after a tool has replaced all settings = %v, %v; want full", c.img.balanceMode(), err)
 	}
-	c = &cluster{t: t, img: NewImage(), env: Env{Static: map[string]string{keyBalanceMode: "repair", keyBalanceSettle: "2000"}}}
+	c = &cluster{t: t, img: NewImage(), env: Env{Static: map[string]string{settings.KeyBalanceMode: "repair", settings.KeyBalanceSettle: "2000"}}}
 	c.do(FoundCluster{ClusterID: "x"})
 	if got := c.img.balanceSettings(); got != (balance.Settings{Mode: balance.ModeRepair, Settle: 2 * time.Second, BytesPerSecond: 50_000_000}) {
 		t.Errorf("settings = %+v, want those of the first broker", got)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -131,7 +132,7 @@ func credential(size int) wire.ScramCredential {
 }
 
 func topicKeyDoc(name string) string {
-	key, _ := LookupTopicKey(name)
+	key, _ := settings.LookupTopicKey(name)
 	return key.Doc
 }
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -21,20 +22,21 @@ func (l *Local) TopicConfigEntries(name string) []wire.ConfigEntry {
 // BrokerConfigEntries returns the configuration of this broker, sorted by key. It omits keys that have neither an
 // effect nor a value. As in Kafka, the result has all settings that the broker was started with, also those for one listener.
 func (l *Local) BrokerConfigEntries() []wire.ConfigEntry {
-	entries := make([]wire.ConfigEntry, 0, len(brokerKeys))
-	for i := range brokerKeys {
-		k := &brokerKeys[i]
-		e := k.entry(nil, l.sources(), k.Update == ReadOnly)
-		if k.Name == keyDefaultReplicationFactor && e.Value == nil {
+	keys := settings.BrokerKeys()
+	entries := make([]wire.ConfigEntry, 0, len(keys))
+	for i := range keys {
+		k := &keys[i]
+		e := l.sources().entry(k, nil, k.Update == settings.ReadOnly)
+		if k.Name == settings.KeyDefaultReplicationFactor && e.Value == nil {
 			factor := strconv.Itoa(l.defaultReplicationFactor(l.sources()))
 			e.Value, e.Synonyms = &factor, []wire.ConfigSynonym{{Name: k.Name, Value: &factor, Source: wire.SourceDefault}}
 		}
-		if e.Value != nil || k.Effect == HasEffect {
+		if e.Value != nil || k.Effect == settings.HasEffect {
 			entries = append(entries, e)
 		}
 	}
 	for key, value := range l.static {
-		if _, known := LookupBrokerKey(key); !known {
+		if _, known := settings.LookupBrokerKey(key); !known {
 			entries = append(entries, unlistedEntry(key, value))
 		}
 	}
@@ -45,22 +47,23 @@ func (l *Local) BrokerConfigEntries() []wire.ConfigEntry {
 // unlistedEntry returns the entry of a static setting that is not in the table of keys. This is a setting for one listener, or one of
 // Troupe's own keys, such as cluster.listener.
 func unlistedEntry(key, value string) wire.ConfigEntry {
-	k := ConfigKey{Name: key, Type: wire.TypeString, Unset: true}
-	for i := range brokerListenerKeys {
-		if general := &brokerListenerKeys[i]; strings.HasSuffix(key, "."+general.Name) {
+	k := settings.Key{Name: key, Type: wire.TypeString, Unset: true}
+	for _, general := range settings.SecurityKeys() {
+		if strings.HasSuffix(key, "."+general.Name) {
 			k.Type, k.Sensitive, k.Doc = general.Type, general.Sensitive, general.Doc
 		}
 	}
-	k.Synonyms = []Synonym{{Name: key}}
-	return k.entry(nil, sources{static: map[string]string{key: value}}, true)
+	k.Synonyms = []settings.Synonym{{Name: key}}
+	return sources{static: map[string]string{key: value}}.entry(&k, nil, true)
 }
 
 // GroupConfigEntries returns the configuration of a group, sorted by key. The group need not exist.
 func (l *Local) GroupConfigEntries(group wire.GroupID) []wire.ConfigEntry {
 	own := l.GroupSettings(group)
-	entries := make([]wire.ConfigEntry, 0, len(groupKeys))
-	for i := range groupKeys {
-		e := groupKeys[i].entry(own, l.sources(), false)
+	keys := settings.GroupKeys()
+	entries := make([]wire.ConfigEntry, 0, len(keys))
+	for i := range keys {
+		e := l.sources().entry(&keys[i], own, false)
 		if e.Source == wire.SourceDynamicTopic { // entry returns this source for topics and groups alike
 			e.Source, e.Synonyms[0].Source = wire.SourceDynamicGroup, wire.SourceDynamicGroup
 		}
@@ -73,19 +76,20 @@ func (l *Local) GroupConfigEntries(group wire.GroupID) []wire.ConfigEntry {
 func (img *Image) ClusterConfigEntries() []wire.ConfigEntry {
 	entries := make([]wire.ConfigEntry, 0, len(img.clusterConfigs))
 	for _, s := range img.clusterConfigs {
-		if k, known := LookupBrokerKey(s.Key); known {
-			entries = append(entries, k.entry(nil, img.sources(nil), false))
+		if k, known := settings.LookupBrokerKey(s.Key); known {
+			entries = append(entries, img.sources(nil).entry(k, nil, false))
 		}
 	}
 	return entries
 }
 
 func topicEntries(t *topic, src sources) []wire.ConfigEntry {
-	entries := make([]wire.ConfigEntry, 0, len(topicKeys))
-	for i := range topicKeys {
-		k := &topicKeys[i]
-		switch e := k.entry(t.configs, src, false); {
-		case k.Name == keyDurability:
+	keys := settings.TopicKeys()
+	entries := make([]wire.ConfigEntry, 0, len(keys))
+	for i := range keys {
+		k := &keys[i]
+		switch e := src.entry(k, t.configs, false); {
+		case k.Name == settings.KeyDurability:
 			entries = append(entries, durabilityEntry(e, t))
 		case !k.Unset || e.Value != nil:
 			entries = append(entries, e)
@@ -112,11 +116,11 @@ func durabilityEntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
 }
 
 // entry returns the entry of one key: the value in force, and the values of all its synonyms.
-func (k *ConfigKey) entry(own []Setting, src sources, readOnly bool) wire.ConfigEntry {
+func (src sources) entry(k *settings.Key, own []Setting, readOnly bool) wire.ConfigEntry {
 	e := wire.ConfigEntry{
 		Name: k.Name, Type: k.Type, ReadOnly: readOnly, Sensitive: k.Sensitive, Doc: k.Doc, Source: wire.SourceDefault,
 	}
-	for v := range k.all(own, src) {
+	for v := range src.all(k, own) {
 		if e.Synonyms == nil {
 			e.Source = v.source
 			if !k.Sensitive {

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -67,7 +68,7 @@ func (v value) text() string {
 
 // all yields the values that a key has in all sources, the value in force first. The parameter "own" has the settings of the
 // topic or group itself.
-func (k *ConfigKey) all(own []Setting, src sources) iter.Seq[value] {
+func (src sources) all(k *settings.Key, own []Setting) iter.Seq[value] {
 	return func(yield func(value) bool) {
 		if v, ok := setting(own, k.Name); ok && !yield(value{name: k.Name, value: v, source: wire.SourceDynamicTopic}) {
 			return
@@ -89,14 +90,14 @@ func (k *ConfigKey) all(own []Setting, src sources) iter.Seq[value] {
 				}
 			}
 		}
-		k.defaults(yield)
+		yieldDefault(k, yield)
 	}
 }
 
-// defaults yields the default of the first synonym that has a default, or else the default of the key itself.
-func (k *ConfigKey) defaults(yield func(value) bool) {
+// yieldDefault yields the default of the first synonym that has a default, or else the default of the key itself.
+func yieldDefault(k *settings.Key, yield func(value) bool) {
 	for _, s := range k.Synonyms {
-		if b, known := LookupBrokerKey(s.Name); known && !b.Unset {
+		if b, known := settings.LookupBrokerKey(s.Name); known && !b.Unset {
 			yield(value{s.Name, b.Default, wire.SourceDefault, s.Factor})
 			return
 		}
@@ -107,8 +108,8 @@ func (k *ConfigKey) defaults(yield func(value) bool) {
 }
 
 // inForce returns the value in force, or false if the key has none.
-func (k *ConfigKey) inForce(own []Setting, src sources) (value, bool) {
-	for v := range k.all(own, src) {
+func (src sources) inForce(k *settings.Key, own []Setting) (value, bool) {
+	for v := range src.all(k, own) {
 		return v, true
 	}
 	return value{}, false
@@ -116,15 +117,15 @@ func (k *ConfigKey) inForce(own []Setting, src sources) (value, bool) {
 
 // topicValue returns the value in force of a topic key.
 func topicValue(key string, own []Setting, src sources) value {
-	k, _ := LookupTopicKey(key)
-	v, _ := k.inForce(own, src)
+	k, _ := settings.LookupTopicKey(key)
+	v, _ := src.inForce(k, own)
 	return v
 }
 
 // brokerNumber returns the value in force of a numeric broker key, or -1 if the key has no value.
 func brokerNumber(key string, src sources) int64 {
-	k, _ := LookupBrokerKey(key)
-	v, ok := k.inForce(nil, src)
+	k, _ := settings.LookupBrokerKey(key)
+	v, ok := src.inForce(k, nil)
 	if !ok {
 		return -1
 	}
@@ -133,8 +134,8 @@ func brokerNumber(key string, src sources) int64 {
 
 // brokerBool returns the value in force of a boolean broker key.
 func brokerBool(key string, src sources) bool {
-	k, _ := LookupBrokerKey(key)
-	v, _ := k.inForce(nil, src)
-	yes, _ := parseBool(v.value)
+	k, _ := settings.LookupBrokerKey(key)
+	v, _ := src.inForce(k, nil)
+	yes, _ := settings.ParseBool(v.value)
 	return yes
 }

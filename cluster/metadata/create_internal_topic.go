@@ -3,6 +3,7 @@ package metadata
 import (
 	"strconv"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -59,7 +60,7 @@ func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
 	if err := img.restore.checkName(c.Name); err != nil {
 		return refused(err)
 	}
-	d := creation{img: img, env: env, next: img.nextTopic, room: MaxPartitionsPerRequest}
+	d := creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}
 	src := d.sources()
 	// Kafka: creates the topic only once there are as many brokers as replicas. Troupe creates the topic with fewer replicas
 	// and adds more as the cluster grows. So groups and transactions work with a single broker, too.

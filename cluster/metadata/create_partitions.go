@@ -1,6 +1,9 @@
 package metadata
 
-import "github.com/troupe-mq/troupe/wire"
+import (
+	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // CreatePartitions adds partitions to topics. The reply is a []error in the order of Topics, with nil for
 // each topic that got its partitions.
@@ -17,7 +20,7 @@ func (c CreatePartitions) Decide(img *Image, _ Env) Decision {
 	for _, t := range c.Topics {
 		asked[t.Topic]++
 	}
-	room := MaxPartitionsPerRequest
+	room := settings.MaxPartitionsPerRequest
 	var placed []TopicNumber
 	for i, t := range c.Topics {
 		if asked[t.Topic] > 1 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -32,13 +33,9 @@ func (c CreateTopics) created(t *topic, index int) bool {
 	return t != nil && slices.ContainsFunc(c.IDs, func(first wire.TopicID) bool { return c.id(first, index) == t.id })
 }
 
-// MaxPartitionsPerRequest is the largest number of partitions that one request can create or change. It limits the size of
-// a log entry.
-const MaxPartitionsPerRequest = 10_000
-
 // Decide implements Command.
 func (c CreateTopics) Decide(img *Image, env Env) Decision {
-	d := creation{img: img, env: env, next: img.nextTopic, room: MaxPartitionsPerRequest}
+	d := creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}
 	asked := make(map[string]int, len(c.Topics))
 	for _, t := range c.Topics {
 		asked[t.Name]++
@@ -144,7 +141,7 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 		Topic:      d.next,
 		ID:         id,
 		Name:       name,
-		Replicated: topicValue(keyDurability, configs, d.sources()).value == "replicated",
+		Replicated: topicValue(settings.KeyDurability, configs, d.sources()).value == "replicated",
 		Configs:    configs,
 		Partitions: d.img.newPartitions(d.next, 0, assignment),
 	}
@@ -219,24 +216,22 @@ func (d *creation) assignReplicas(t wire.NewTopic) ([][]wire.BrokerID, error) {
 		return nil, wire.Errorf(wire.InvalidPartitions, "%d partitions: a topic needs at least one", partitions)
 	case partitions > d.room:
 		return nil, tooManyPartitions(partitions)
-	case factor <= 0 || factor > MaxReplicas:
-		return nil, wire.Errorf(wire.InvalidReplicationFactor, "replication factor %d is not between 1 and %d", factor, MaxReplicas)
+	case factor <= 0 || factor > settings.MaxReplicas:
+		return nil, wire.Errorf(wire.InvalidReplicationFactor, "replication factor %d is not between 1 and %d", factor, settings.MaxReplicas)
 	}
 	return d.img.placeReplicas(d.next, 0, partitions, factor)
 }
 
-const keyDefaultReplicationFactor = "default.replication.factor"
-
 // defaultReplicationFactor returns the replication factor of a new topic if the request gives none.
 func (img *Image) defaultReplicationFactor(src sources) int {
-	if factor := int(brokerNumber(keyDefaultReplicationFactor, src)); factor != -1 {
+	if factor := int(brokerNumber(settings.KeyDefaultReplicationFactor, src)); factor != -1 {
 		return factor
 	}
 	return max(1, min(3, img.usableBrokers()))
 }
 
 func tooManyPartitions(n int) error {
-	return wire.Errorf(wire.PolicyViolation, "%d partitions: one request can create or change at most %d in all", n, MaxPartitionsPerRequest)
+	return wire.Errorf(wire.PolicyViolation, "%d partitions: one request can create or change at most %d in all", n, settings.MaxPartitionsPerRequest)
 }
 
 func (img *Image) newTopicConfigs(given []wire.ConfigValue) ([]Setting, error) {
@@ -246,10 +241,10 @@ func (img *Image) newTopicConfigs(given []wire.ConfigValue) ([]Setting, error) {
 			return nil, wire.Errorf(wire.InvalidConfig, "configuration %.300s has no value", g.Name)
 		}
 		value := *g.Value
-		if k, known := LookupTopicKey(g.Name); known {
+		if k, known := settings.LookupTopicKey(g.Name); known {
 			value = k.Canonical(value)
 		}
-		if err := ValidateTopicConfig(g.Name, value); err != nil {
+		if err := settings.ValidateTopicConfig(g.Name, value); err != nil {
 			return nil, err
 		}
 		configs = append(configs, img.storable(g.Name, value))

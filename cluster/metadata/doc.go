@@ -37,7 +37,7 @@
 //	elect.go, availability.go     elections, the ISR, and the ELR (eligible leader replicas, KIP-966)
 //	placement.go, reassign.go     the brokers of new partitions; moves to other brokers
 //	balancer.go, moves.go         the planner of package balance in the controller; its moves in the image
-//	topic_keys.go, broker_keys.go configuration keys with their validation; config_sources.go, which value is in force
+//	config_sources.go             which value of a configuration key is in force; package settings has the keys
 //	twins.go                      the claim to the stores, and the alarm about another cluster with the same id
 //	backups.go, restore*.go       the running backup, and the steps of a restore; saved.go, the metadata in a backup
 //	mirrors.go                    mirrors of other clusters, and their topics

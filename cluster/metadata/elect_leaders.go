@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -25,7 +26,7 @@ func (c ElectLeaders) Decide(img *Image, env Env) Decision {
 		switch {
 		case err == nil && seen[m]:
 			err = wire.Errorf(wire.InvalidRequest, "%s-%d is listed more than once", m.Topic, m.Partition)
-		case err == nil && len(e.changes) >= MaxPartitionsPerRequest:
+		case err == nil && len(e.changes) >= settings.MaxPartitionsPerRequest:
 			err = tooManyPartitions(len(c.Partitions))
 		case err == nil:
 			err = c.elect(img, env, t, &p)
@@ -44,7 +45,7 @@ func (c ElectLeaders) decideAll(img *Image, env Env) Decision {
 		if wire.Code(err) == wire.ElectionNotNeeded {
 			continue
 		}
-		if e.add(wire.TopicNamePartition{Topic: t.name, Partition: p.number}, &p, err); len(e.outcomes) >= MaxPartitionsPerRequest {
+		if e.add(wire.TopicNamePartition{Topic: t.name, Partition: p.number}, &p, err); len(e.outcomes) >= settings.MaxPartitionsPerRequest {
 			break
 		}
 	}

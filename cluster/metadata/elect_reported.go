@@ -1,5 +1,7 @@
 package metadata
 
+import "github.com/troupe-mq/troupe/cluster/settings"
+
 // ElectReported elects leaders for partitions that have none. Some of these partitions wait until the brokers have reported the
 // log ends of their replicas (report_replicas.go). ElectReported elects a leader even if unavailable brokers have not sent
 // their reports. A topic may be changed to allow unclean elections when some of its partitions already have no leader. Then
@@ -23,7 +25,7 @@ func (c ElectReported) Decide(img *Image, env Env) Decision {
 			r.unclean = false
 		}
 		for p := range t.all {
-			hasLeader, full := p.leader != noLeader, len(changes) == MaxPartitionsPerRequest
+			hasLeader, full := p.leader != noLeader, len(changes) == settings.MaxPartitionsPerRequest
 			if hasLeader || c.Patient && p.recovered() || full {
 				continue
 			}

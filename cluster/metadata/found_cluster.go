@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -30,10 +31,11 @@ func (c FoundCluster) Decide(img *Image, env Env) Decision {
 	}
 	// Some configuration keys have one value for all brokers. The cluster takes this value from its first broker.
 	var set []Setting
-	for i := range brokerKeys {
-		key := &brokerKeys[i]
+	keys := settings.BrokerKeys()
+	for i := range keys {
+		key := &keys[i]
 		v, given := env.Static[key.Name]
-		if !given && key.Name == keyBalanceMode {
+		if !given && key.Name == settings.KeyBalanceMode {
 			v, given = balance.ModeFull.String(), true
 		}
 		if given && key.ClusterOnly {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -23,7 +24,7 @@ const (
 
 // GroupSettings returns the settings of one group, sorted by key.
 func (img *Image) GroupSettings(group wire.GroupID) []Setting {
-	var settings []Setting
+	var own []Setting
 	prefix := groupSettingPrefix(group)
 	first, _ := slices.BinarySearchFunc(img.clusterConfigs, prefix, func(s Setting, key string) int { return cmp.Compare(s.Key, key) })
 	for _, s := range img.clusterConfigs[first:] {
@@ -32,10 +33,10 @@ func (img *Image) GroupSettings(group wire.GroupID) []Setting {
 			break
 		}
 		if !strings.Contains(key, ":") { // otherwise the setting belongs to another group, which has ':' in its name
-			settings = append(settings, Setting{key, s.Value})
+			own = append(own, Setting{key, s.Value})
 		}
 	}
-	return settings
+	return own
 }
 
 // ConfiguredGroups returns the names of the groups that have settings, in order.
@@ -59,17 +60,17 @@ func groupSettingPrefix(group wire.GroupID) string { return groupPrefix + string
 
 // findGroup returns the group as a resource that AlterConfigs can change. The group need not exist yet.
 func (a *alteration) findGroup(name string) (resource, error) {
-	settings := a.img.GroupSettings(wire.GroupID(name))
+	own := a.img.GroupSettings(wire.GroupID(name))
 	if name == "" || len(name) > maxConfiguredGroupName {
 		return resource{}, wire.Errorf(wire.InvalidRequest, "the name of a group with settings must have 1 to %d bytes", maxConfiguredGroupName)
 	}
 	return resource{
-		settings: settings, lookup: LookupGroupKey,
-		allowed: func(*ConfigKey) error { return nil },
-		unknown: func(key string) error { return unknownKey("group", key, nearest(groupKeys, key)) },
+		settings: own, lookup: settings.LookupGroupKey,
+		allowed: func(*settings.Key) error { return nil },
+		unknown: settings.UnknownGroupKey,
 		validate: func(next []Setting, changed func(string) bool) error {
-			a.addedGroupSettings += max(0, len(next)-len(settings))
-			if len(next) > len(settings) && len(a.img.clusterConfigs)+a.addedGroupSettings > maxGroupSettings {
+			a.addedGroupSettings += max(0, len(next)-len(own))
+			if len(next) > len(own) && len(a.img.clusterConfigs)+a.addedGroupSettings > maxGroupSettings {
 				return wire.Errorf(wire.PolicyViolation,
 					"the cluster can have at most %d settings for groups and for all brokers together: "+
 						"delete the settings of groups that do not exist any more", maxGroupSettings)
@@ -83,20 +84,20 @@ func (a *alteration) findGroup(name string) (resource, error) {
 // heartbeat interval. It checks only values that change.
 func validateGroupSettings(own []Setting, src sources, changed func(key string) bool) error {
 	value := func(key string) int64 {
-		k, _ := LookupGroupKey(key)
-		v, _ := k.inForce(own, src)
+		k, _ := settings.LookupGroupKey(key)
+		v, _ := src.inForce(k, own)
 		return v.number()
 	}
 	for _, limit := range []struct{ key, low, high string }{
-		{KeyGroupSessionTimeout, "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
-		{KeyGroupHeartbeatInterval, "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
-		{KeyStreamsSessionTimeout, "group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"},
-		{KeyStreamsHeartbeatInterval, "group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"},
-		{KeyShareSessionTimeout, "group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms"},
-		{KeyShareHeartbeatInterval, "group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"},
-		{KeyShareLockDuration, "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
-		{KeyShareDeliveryLimit, "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
-		{KeyShareMaxLocks, "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
+		{settings.KeyGroupSessionTimeout, "group.consumer.min.session.timeout.ms", "group.consumer.max.session.timeout.ms"},
+		{settings.KeyGroupHeartbeatInterval, "group.consumer.min.heartbeat.interval.ms", "group.consumer.max.heartbeat.interval.ms"},
+		{settings.KeyStreamsSessionTimeout, "group.streams.min.session.timeout.ms", "group.streams.max.session.timeout.ms"},
+		{settings.KeyStreamsHeartbeatInterval, "group.streams.min.heartbeat.interval.ms", "group.streams.max.heartbeat.interval.ms"},
+		{settings.KeyShareSessionTimeout, "group.share.min.session.timeout.ms", "group.share.max.session.timeout.ms"},
+		{settings.KeyShareHeartbeatInterval, "group.share.min.heartbeat.interval.ms", "group.share.max.heartbeat.interval.ms"},
+		{settings.KeyShareLockDuration, "group.share.min.record.lock.duration.ms", "group.share.max.record.lock.duration.ms"},
+		{settings.KeyShareDeliveryLimit, "group.share.min.delivery.count.limit", "group.share.max.delivery.count.limit"},
+		{settings.KeyShareMaxLocks, "group.share.min.partition.max.record.locks", "group.share.max.partition.max.record.locks"},
 	} {
 		n, low, high := value(limit.key), brokerNumber(limit.low, src), brokerNumber(limit.high, src)
 		if changed(limit.key) && (n < low || n > high) {
@@ -105,9 +106,9 @@ func validateGroupSettings(own []Setting, src sources, changed func(key string) 
 		}
 	}
 	for _, pair := range [][2]string{
-		{KeyGroupSessionTimeout, KeyGroupHeartbeatInterval},
-		{KeyStreamsSessionTimeout, KeyStreamsHeartbeatInterval},
-		{KeyShareSessionTimeout, KeyShareHeartbeatInterval},
+		{settings.KeyGroupSessionTimeout, settings.KeyGroupHeartbeatInterval},
+		{settings.KeyStreamsSessionTimeout, settings.KeyStreamsHeartbeatInterval},
+		{settings.KeyShareSessionTimeout, settings.KeyShareHeartbeatInterval},
 	} {
 		session, heartbeat := value(pair[0]), value(pair[1])
 		if (changed(pair[0]) || changed(pair[1])) && session <= heartbeat {
@@ -115,8 +116,8 @@ func validateGroupSettings(own []Setting, src sources, changed func(key string) 
 		}
 	}
 	const most = "group.streams.max.standby.replicas"
-	if n, high := value(KeyStreamsStandbys), brokerNumber(most, src); changed(KeyStreamsStandbys) && n > high {
-		return wire.Errorf(wire.InvalidConfig, "invalid value %d for configuration %s: it must be at most %d (%s)", n, KeyStreamsStandbys, high, most)
+	if n, high := value(settings.KeyStreamsStandbys), brokerNumber(most, src); changed(settings.KeyStreamsStandbys) && n > high {
+		return wire.Errorf(wire.InvalidConfig, "invalid value %d for configuration %s: it must be at most %d (%s)", n, settings.KeyStreamsStandbys, high, most)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -27,7 +28,7 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 		if t == nil {
 			continue
 		}
-		factor := min(cmp.Or(int(c.Factor), int(brokerNumber(internalTopicKeys[name].factor, src))), MaxReplicas)
+		factor := min(cmp.Or(int(c.Factor), int(brokerNumber(internalTopicKeys[name].factor, src))), settings.MaxReplicas)
 		r := img.rulesOf(t, env, img.availability)
 		for p := range t.all {
 			if len(changes) < removalBatch && img.abandonGoneTargets(&r, &p, factor) {
@@ -95,7 +96,7 @@ func (img *Image) secureInternalTopics(env Env) []Record {
 		if t == nil || slices.Equal(img.withMinISR(t.configs, 3), t.configs) {
 			continue
 		}
-		whole, replicas := true, MaxReplicas
+		whole, replicas := true, settings.MaxReplicas
 		for p := range t.all {
 			replicas = min(replicas, len(p.replicas))
 			whole = whole && len(p.replicas) >= 3 && p.adding|p.removing == 0 && p.isr.size() >= 2

@@ -3,6 +3,7 @@ package metadata
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -23,11 +24,9 @@ const (
 	stalled = 2 * HeartbeatInterval
 )
 
-const keySessionTimeout = "broker.session.timeout.ms"
-
 // SessionTimeoutOf returns the session timeout that a broker is configured with.
 func SessionTimeoutOf(l *Local) time.Duration {
-	return max(l.Millis(keySessionTimeout), minSessionTimeout)
+	return max(l.Millis(settings.KeySessionTimeout), minSessionTimeout)
 }
 
 // Liveness tracks for the controller which brokers are alive. This state is not in the metadata log. A new controller

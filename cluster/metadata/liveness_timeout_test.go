@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -11,7 +12,7 @@ func TestSessionTimeoutComesFromConfiguration(t *testing.T) {
 	for value, want := range map[string]time.Duration{"": SessionTimeout, "9000": 9 * time.Second, "-5": time.Second} {
 		static := map[string]string{}
 		if value != "" {
-			static[keySessionTimeout] = value
+			static[settings.KeySessionTimeout] = value
 		}
 		if got := SessionTimeoutOf(NewImage().Local(1, static)); got != want {
 			t.Errorf("session timeout with the value %q = %v, want %v", value, got, want)

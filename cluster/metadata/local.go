@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/access"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -62,11 +63,11 @@ func (l *Local) TopicConfig(id wire.TopicID) (TopicConfig, bool) {
 
 // Value returns the value that is in force for a broker key, or false if the key has no value.
 func (l *Local) Value(key string) (string, bool) {
-	k, known := LookupBrokerKey(key)
+	k, known := settings.LookupBrokerKey(key)
 	if !known {
 		return "", false
 	}
-	v, ok := k.inForce(nil, l.sources())
+	v, ok := l.sources().inForce(k, nil)
 	return v.value, ok
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/access"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -29,7 +30,7 @@ func ValidateAccess(static map[string]string) error {
 		}
 	}
 	open, _ := l.Value("allow.everyone.if.no.acl.found")
-	if _, ok := parseBool(open); !ok {
+	if _, ok := settings.ParseBool(open); !ok {
 		return wire.Errorf(wire.InvalidConfig, "invalid value %.300q for configuration allow.everyone.if.no.acl.found: expected true or false", open)
 	}
 	return nil
@@ -46,7 +47,7 @@ func (l *Local) accessPolicy() (p *access.Policy, authorizer bool) {
 		}
 	}
 	open, _ := l.Value("allow.everyone.if.no.acl.found")
-	p.OpenWithoutACL, _ = parseBool(open)
+	p.OpenWithoutACL, _ = settings.ParseBool(open)
 	class, _ := l.Value("authorizer.class.name")
 	return p, class != ""
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -81,7 +82,7 @@ func (t *topic) checkCopiedSettings(next []Setting) error {
 	switch {
 	case !t.mirror.ReadOnly():
 		return nil
-	case isOn(next, keyTiered):
+	case isOn(next, settings.KeyTiered):
 		return wire.Errorf(wire.PolicyViolation, "topic %s can be tiered only after \"troupe mirror promote %s\"", t.name, t.mirror.MirrorName)
 	case slices.ContainsFunc(mirror.CopiedKeys(), differs):
 		return t.mirror.Refusal(t.name)

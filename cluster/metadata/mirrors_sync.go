@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -48,7 +49,7 @@ func NewSourceTopic(t *mirror.SourceTopic) (s SourceTopic, omitted []string, _ e
 		if !given {
 			continue
 		}
-		key, _ := LookupTopicKey(name)
+		key, _ := settings.LookupTopicKey(name)
 		switch err := key.Validate(key.Canonical(value)); {
 		case err == nil:
 			s.Settings = append(s.Settings, Setting{name, key.Canonical(value)})
@@ -101,7 +102,7 @@ type mirrorSync struct {
 }
 
 func newMirrorSync(img *Image, env Env, m *mirror.Mirror) *mirrorSync {
-	return &mirrorSync{img: img, env: env, mirror: m, creation: creation{img: img, env: env, next: img.nextTopic, room: MaxPartitionsPerRequest}}
+	return &mirrorSync{img: img, env: env, mirror: m, creation: creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}}
 }
 
 // topic adds the records for one topic, or none if it returns an error.

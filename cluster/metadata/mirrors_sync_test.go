@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -109,7 +110,7 @@ func TestReplacementWithReverseTakesOverTopicAfterItsDrill(t *testing.T) {
 func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
 	c := newMirroring(t)
 	source, tiered := atSource("v", 3), atSource("w", 1)
-	source.ID, tiered.ID = c.mustCreate("v", 2, 1), c.mustCreate("w", 1, 1, keyTiered, "true")
+	source.ID, tiered.ID = c.mustCreate("v", 2, 1), c.mustCreate("w", 1, 1, settings.KeyTiered, "true")
 	c.expect(c.sync(source), "--reverse")
 	reverse := createOld()
 	reverse.Config.Reverse, reverse.Replace = true, true

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -156,7 +157,7 @@ func TestClientsChangeMirroredTopicOnlyAfterPromotion(t *testing.T) {
 	c.equal("change of a local setting", c.alter(topicT, false, set("min.insync.replicas", "1")), nil)
 	for _, want := range []wire.ErrorCode{wire.PolicyViolation, wire.None} {
 		c.equal("change of a copied setting", wire.Code(c.alter(topicT, false, set("retention.ms", "5"))), want)
-		c.equal("tiering", wire.Code(c.alter(topicT, false, set(keyTiered, "true"))), want)
+		c.equal("tiering", wire.Code(c.alter(topicT, false, set(settings.KeyTiered, "true"))), want)
 		_, err := c.img.morePartitions(wire.MorePartitions{Topic: "t", Count: 3}, 1)
 		c.equal("new partition", wire.Code(err), want)
 		c.expect(action(wire.MirrorForce), "")

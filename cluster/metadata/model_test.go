@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
@@ -302,9 +303,9 @@ func (m *model) compare(t *rapid.T, img *Image) {
 	}
 }
 
-func settingsMap(settings []Setting) map[string]string {
-	m := make(map[string]string, len(settings))
-	for _, s := range settings {
+func settingsMap(list []Setting) map[string]string {
+	m := make(map[string]string, len(list))
+	for _, s := range list {
 		m[s.Key] = s.Value
 	}
 	return m
@@ -369,8 +370,8 @@ func TestImageAgreesWithTheModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := newCluster(t, 0)
 		m, f := newModel(), newFollower()
-		m.cluster[keyBalanceMode] = "full" // from the entry that has founded the cluster
-		held := map[*Image][]byte{}        // the snapshot of each image when it was new
+		m.cluster[settings.KeyBalanceMode] = "full" // from the entry that has founded the cluster
+		held := map[*Image][]byte{}                 // the snapshot of each image when it was new
 		step := func(cmd Command) {
 			entries := len(c.log)
 			c.do(cmd)

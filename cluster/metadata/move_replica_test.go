@@ -1,6 +1,10 @@
 package metadata
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/cluster/settings"
+)
 
 func TestMovedLeaderStaysLeaderInNewEpoch(t *testing.T) {
 	c := newCluster(t, 0)
@@ -17,10 +21,10 @@ func TestMovedLeaderStaysLeaderInNewEpoch(t *testing.T) {
 
 func TestInvalidRateOfMovesBetweenDirectoriesCountsAsDefault(t *testing.T) {
 	for value, want := range map[string]int64{"fast": Unthrottled, "-1": Unthrottled, "0": 1, "500": 500} {
-		if err := ValidateBrokerConfig(keyDirMoveRate, value); err != nil {
+		if err := settings.ValidateBrokerConfig(settings.KeyDirMoveRate, value); err != nil {
 			t.Errorf("start with the rate %q = %v, want no error, as in released versions", value, err)
 		}
-		if got := NewImage().Local(1, map[string]string{keyDirMoveRate: value}).DirMoveRate(); got != want {
+		if got := NewImage().Local(1, map[string]string{settings.KeyDirMoveRate: value}).DirMoveRate(); got != want {
 			t.Errorf("rate for %q = %d, want %d", value, got, want)
 		}
 	}

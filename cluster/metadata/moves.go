@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -84,7 +85,7 @@ func (img *Image) budgetOf(m *Move) int64 {
 	if b := img.broker(m.From); m.Goal == balance.Drain && b != nil && b.DrainRate > 0 {
 		return b.DrainRate
 	}
-	return brokerNumber(keyBalanceRate, img.sources(nil))
+	return brokerNumber(settings.KeyBalanceRate, img.sources(nil))
 }
 
 // runsIn reports whether a move has not ended in this state of its partition.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -64,8 +65,8 @@ func (img *Image) validateAssignment(assignment [][]wire.BrokerID, factor int) e
 		switch {
 		case len(replicas) == 0:
 			return invalid("partition %d of the assignment has no replicas", i)
-		case len(replicas) > MaxReplicas:
-			return invalid("partition %d of the assignment has %d replicas, but at most %d are allowed", i, len(replicas), MaxReplicas)
+		case len(replicas) > settings.MaxReplicas:
+			return invalid("partition %d of the assignment has %d replicas, but at most %d are allowed", i, len(replicas), settings.MaxReplicas)
 		case factor == 0:
 			factor = len(replicas)
 		case len(replicas) != factor:

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
 // Quorum chooses the voters of the metadata log. Their number follows from the number of registered brokers, so the
@@ -31,8 +33,6 @@ import (
 type Quorum struct {
 	healthy map[uint64]time.Time // by raft id: since when a learner has kept up
 }
-
-const keyVoters = "metadata.voters"
 
 const (
 	standbys       = 2                // learners that are kept to replace dead voters
@@ -95,7 +95,7 @@ func (q *Quorum) Next(img *Image, s RaftState, live *Liveness, now time.Time) *V
 
 // wantedVoters returns how many voters the cluster should have if it has the given number of brokers.
 func (img *Image) wantedVoters(brokers int) int {
-	asked, _ := setting(img.clusterConfigs, keyVoters)
+	asked, _ := setting(img.clusterConfigs, settings.KeyVoters)
 	switch {
 	case brokers < 3:
 		return 1

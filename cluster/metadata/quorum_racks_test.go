@@ -9,12 +9,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 func (q *quorumCluster) askForVoters(n string) {
 	q.t.Helper()
-	if err := q.alter(allBrokers, false, set(keyVoters, n)); err != nil {
+	if err := q.alter(allBrokers, false, set(settings.KeyVoters, n)); err != nil {
 		q.t.Fatal(err)
 	}
 }
@@ -107,7 +108,7 @@ func TestSettingChoosesThreeOrFiveVoters(t *testing.T) {
 	if got := q.voterRacks(); got != "abc" {
 		t.Errorf("voters after the setting was lowered = %s, want abc", got)
 	}
-	if err := q.alter(allBrokers, false, set(keyVoters, "4")); wire.Code(err) != wire.InvalidConfig {
+	if err := q.alter(allBrokers, false, set(settings.KeyVoters, "4")); wire.Code(err) != wire.InvalidConfig {
 		t.Errorf("setting four voters = %v, want INVALID_CONFIG", err)
 	}
 }

@@ -71,9 +71,6 @@ type PartitionRef struct {
 // ReplicaSet is a subset of a partition's replicas: bit i is the i-th replica.
 type ReplicaSet uint16
 
-// MaxReplicas is the largest number of replicas of a partition, including those that a reassignment is adding or removing.
-const MaxReplicas = 16
-
 // Setting is a configuration key with its value.
 type Setting struct{ Key, Value string }
 

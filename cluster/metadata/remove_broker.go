@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/balance"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -223,7 +224,7 @@ func (img *Image) moveAway(env Env, from wire.BrokerID, moves []partition) ([]Pa
 		}
 		target[at] = to
 		img.reassign(&p, target)
-		if len(p.replicas) > MaxReplicas {
+		if len(p.replicas) > settings.MaxReplicas {
 			continue // another reassignment of the partition has to end first
 		}
 		load[to]++

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -33,7 +34,7 @@ func (c *cluster) catchUp() {
 
 // withoutBalanceMode removes the setting that a new cluster has, and an upgraded one lacks.
 func (c *cluster) withoutBalanceMode() {
-	c.write([]Record{&ConfigChanged{Resource: allBrokers, Unset: []string{keyBalanceMode}}})
+	c.write([]Record{&ConfigChanged{Resource: allBrokers, Unset: []string{settings.KeyBalanceMode}}})
 }
 
 // beforePlanner returns the cluster to the last metadata version without the planner.
@@ -105,12 +106,12 @@ func TestBrokerIsRemovedOnceItsReplicasHaveMoved(t *testing.T) {
 // A partition can have at most MaxReplicas replicas. To move a replica, the controller first adds one on another broker.
 // So no replica can move while a reassignment has given the partition this maximum number.
 func TestProgressOfRemovalCountsOnlyReplicasThatMove(t *testing.T) {
-	c := newCluster(t, MaxReplicas+1)
+	c := newCluster(t, settings.MaxReplicas+1)
 	var all []wire.BrokerID
-	for id := range wire.BrokerID(MaxReplicas) {
+	for id := range wire.BrokerID(settings.MaxReplicas) {
 		all = append(all, id+1)
 	}
-	c.mustCreate("t", 1, MaxReplicas/2)
+	c.mustCreate("t", 1, settings.MaxReplicas/2)
 	c.mustReassign(all...)
 	reply := c.do(RemoveBroker{Broker: all[0]}).(RemovedBroker)
 	if want := (RemovedBroker{Left: 1, Automatic: true}); reply != want {

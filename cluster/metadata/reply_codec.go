@@ -3,6 +3,7 @@ package metadata
 import (
 	"fmt"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -148,7 +149,7 @@ func configEntry(e *wire.ConfigEntry, f *codec) {
 		f.optional(&s.Value)
 		number(f, &s.Source)
 	})
-	if key, known := LookupTopicKey(e.Name); known && f.reads() {
+	if key, known := settings.LookupTopicKey(e.Name); known && f.reads() {
 		e.Doc = key.Doc
 	}
 }

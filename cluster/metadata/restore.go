@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -244,7 +245,7 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 		return nil, wire.Errorf(wire.InvalidRequest,
 			"topic %s cannot be restored with %d partitions in leader epoch %d", saved.Name, saved.Partitions, saved.LeaderEpoch)
 	}
-	factor := max(1, min(int(saved.Factor), d.img.Hosts(), MaxReplicas))
+	factor := max(1, min(int(saved.Factor), d.img.Hosts(), settings.MaxReplicas))
 	assignment, err := d.img.placeReplicas(d.next, 0, int(saved.Partitions), factor)
 	if err != nil {
 		return nil, wire.Errorf(wire.BrokerNotAvailable, "%s", wire.Sentence(err))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -11,9 +12,6 @@ import (
 // restore puts a hold on its topics: their records, tombstones and group offsets do not expire by time.
 //
 // Only a change of the metadata ends a hold. So all brokers agree on it, and a later change of the setting does not revive it.
-
-// KeyRestoreHold is the broker key for the length of a hold.
-const KeyRestoreHold = "backup.restore.hold.ms"
 
 // versionRestores is the first metadata version with holds, and with uploads during a restore.
 const versionRestores = 8
@@ -36,7 +34,7 @@ func (img *Image) holdLength(src sources) time.Duration {
 	if img.metadataVersion() < versionRestores {
 		return 0
 	}
-	return min(durationOrMax(brokerNumber(KeyRestoreHold, src)), longestWait)
+	return min(durationOrMax(brokerNumber(settings.KeyRestoreHold, src)), longestWait)
 }
 
 // updateHold makes the hold of the restore agree with its topics and its end. The hold begins with the first topics, so

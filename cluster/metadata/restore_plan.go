@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -22,8 +23,8 @@ func (img *Image) RestoreCommands(s *Saved, users []wire.AlterCredentials, secre
 		return []Command{RestoreTopics{Number: r.Number, Topics: topics, Last: true}}
 	}
 	commands = append(commands, RestoreSettings{Number: r.Number, NextProducerID: s.NextProducerID})
-	for settings := range slices.Chunk(s.Settings, restoreBatch) {
-		commands = append(commands, RestoreSettings{Number: r.Number, Settings: settings, NextProducerID: s.NextProducerID})
+	for batch := range slices.Chunk(s.Settings, restoreBatch) {
+		commands = append(commands, RestoreSettings{Number: r.Number, Settings: batch, NextProducerID: s.NextProducerID})
 	}
 	for acls := range slices.Chunk(s.ACLs, restoreBatch) {
 		commands = append(commands, CreateACLs{ACLs: acls})
@@ -44,7 +45,7 @@ func (img *Image) RestoreCommands(s *Saved, users []wire.AlterCredentials, secre
 	internal := func(t SavedTopic) bool { return wire.IsInternalTopic(t.Name) }
 	others := func(t SavedTopic) bool { return !internal(t) }
 	for _, t := range slices.Concat(slices.DeleteFunc(slices.Clone(s.Topics), internal), slices.DeleteFunc(slices.Clone(s.Topics), others)) {
-		if len(next.Topics) == restoreBatch || partitions+int(t.Partitions) > MaxPartitionsPerRequest {
+		if len(next.Topics) == restoreBatch || partitions+int(t.Partitions) > settings.MaxPartitionsPerRequest {
 			commands, next.Topics, partitions = append(commands, next), nil, 0
 		}
 		next.Topics, partitions = append(next.Topics, s.withDefaults(t)), partitions+int(t.Partitions)

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // restoredKeys decide which records a topic accepts and keeps. A restored topic keeps their values, also if it has
 // inherited them, and the brokers have other defaults now. Unlike a mirror, a restore includes the keys about replicas and disks.
 var restoredKeys = slices.Concat(mirror.CopiedKeys(), []string{
-	keyDurability, "min.insync.replicas", "unclean.leader.election.enable", keyLocalAge, keyLocalBytes, keyCopyLagAge, keyCopyLagBytes,
+	settings.KeyDurability, "min.insync.replicas", "unclean.leader.election.enable",
+	settings.KeyLocalAge, settings.KeyLocalBytes, settings.KeyCopyLagAge, settings.KeyCopyLagBytes,
 })
 
 // defaultsIn returns the values of restoredKeys for a topic without settings. It has the built-in values only on request.
@@ -44,8 +46,8 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 		})
 		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
 	}
-	if isOn(configs, keyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
-		return changedSettings(configs, nil, []string{keyTiered}), true
+	if isOn(configs, settings.KeyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
+		return changedSettings(configs, nil, []string{settings.KeyTiered}), true
 	}
 	return configs, false
 }

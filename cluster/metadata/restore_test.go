@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -69,9 +70,9 @@ func TestEndedHoldStaysEndedAndLaterRestoreGetsItsOwn(t *testing.T) {
 }
 
 func tieredRestore(c *cluster) wire.TopicPartition {
-	c.env.Static = map[string]string{KeyTierURL: "file:///tiers"}
+	c.env.Static = map[string]string{settings.KeyTierURL: "file:///tiers"}
 	order := someRestore()
-	order.Configs = []Setting{{keyTiered, "true"}, {"retention.bytes", "5"}, {"retention.ms", "1000"}}
+	order.Configs = []Setting{{settings.KeyTiered, "true"}, {"retention.bytes", "5"}, {"retention.ms", "1000"}}
 	return wire.TopicPartition{Topic: c.restore(order)}
 }
 

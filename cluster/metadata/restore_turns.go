@@ -1,6 +1,9 @@
 package metadata
 
-import "github.com/troupe-mq/troupe/wire"
+import (
+	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // A tiered history can be larger than the disks. So a replica uploads the restored records while it fills its log, and
 // removes them from its disk. The replicas take turns, in the order of their assignment. Each one continues at the tier end,
@@ -38,5 +41,5 @@ func (img *Image) FillMode(tp wire.TopicPartition, broker wire.BrokerID) FillMod
 
 // uploadsRestored reports whether a restore uploads the records of a topic with the given settings.
 func (img *Image) uploadsRestored(configs []Setting) bool {
-	return img.metadataVersion() >= versionRestores && isOn(configs, keyTiered) && !isOn(configs, keyCopyDisabled)
+	return img.metadataVersion() >= versionRestores && isOn(configs, settings.KeyTiered) && !isOn(configs, settings.KeyCopyDisabled)
 }

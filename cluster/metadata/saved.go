@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -33,7 +34,7 @@ type SavedTopic struct {
 }
 
 // inheritedKeys are those of restoredKeys that every release saves with each topic. Their values override Saved.Defaults.
-var inheritedKeys = []string{keyCleanupPolicy, keyDurability, "retention.bytes", "retention.ms"}
+var inheritedKeys = []string{settings.KeyCleanupPolicy, settings.KeyDurability, "retention.bytes", "retention.ms"}
 
 // Save returns the metadata for a backup, and the users. It leaves out the topics for which omit returns true.
 func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredentials) {
@@ -64,12 +65,10 @@ func isPortable(key string) bool {
 	if strings.HasPrefix(key, groupPrefix) {
 		return true
 	}
-	k, known := LookupBrokerKey(key)
-	in := func(table []ConfigKey) bool {
-		return slices.ContainsFunc(table, func(k ConfigKey) bool { return k.Name == key })
-	}
+	k, known := settings.LookupBrokerKey(key)
 	ofListener := strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.") || strings.Contains(key, "listener")
-	return known && !k.Sensitive && k.Type != wire.TypePassword && !ofListener && key != keyVoters && !in(brokerBackupKeys) && !in(brokerDirKeys)
+	return known && !k.Sensitive && k.Type != wire.TypePassword && !ofListener &&
+		key != settings.KeyVoters && !settings.IsBackupKey(key) && !settings.IsDirKey(key)
 }
 
 func (t *topic) save(src sources) SavedTopic {
@@ -84,11 +83,11 @@ func (t *topic) save(src sources) SavedTopic {
 			continue
 		}
 		value := topicValue(key, nil, src).text()
-		if key == keyDurability { // it was fixed when the topic was created
+		if key == settings.KeyDurability { // it was fixed when the topic was created
 			value = map[bool]string{false: "fsync", true: "replicated"}[t.replicated]
 		}
-		if key == keyCleanupPolicy && t.tiered() { // no default compacts a tiered topic
-			value = strings.Join(slices.DeleteFunc(splitList(value), func(p string) bool { return p == policyCompact }), ",")
+		if key == settings.KeyCleanupPolicy && t.tiered() { // no default compacts a tiered topic
+			value = strings.Join(slices.DeleteFunc(settings.SplitList(value), func(p string) bool { return p == settings.PolicyCompact }), ",")
 		}
 		s.Inherited = append(s.Inherited, Setting{key, value})
 	}
@@ -96,7 +95,7 @@ func (t *topic) save(src sources) SavedTopic {
 }
 
 // Tiered reports whether the topic was tiered.
-func (t *SavedTopic) Tiered() bool { return isOn(t.Configs, keyTiered) }
+func (t *SavedTopic) Tiered() bool { return isOn(t.Configs, settings.KeyTiered) }
 
 // Encode returns the bytes for a backup. Later versions can append fields to each struct.
 func (s *Saved) Encode() []byte {

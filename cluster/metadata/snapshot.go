@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -145,9 +146,9 @@ func ascending[T cmp.Ordered](later, earlier T) int {
 	return -1
 }
 
-func orderedSettings(settings []Setting) bool {
-	for i := 1; i < len(settings); i++ {
-		if settings[i-1].Key >= settings[i].Key {
+func orderedSettings(list []Setting) bool {
+	for i := 1; i < len(list); i++ {
+		if list[i-1].Key >= list[i].Key {
 			return false
 		}
 	}
@@ -356,7 +357,7 @@ func (p *partition) validate(r *reader) {
 	case r.err != nil:
 	case len(p.dirs) != n:
 		r.fail("a partition has %d replicas, but directories for %d", n, len(p.dirs))
-	case n == 0 || n > MaxReplicas:
+	case n == 0 || n > settings.MaxReplicas:
 		r.fail("a partition cannot have %d replicas", n)
 	case p.leader != noLeader && (p.leader < 0 || int(p.leader) >= n || !p.isr.has(int(p.leader))):
 		r.fail("replica %d, which leads a partition, is not in its ISR", p.leader)

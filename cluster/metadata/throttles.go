@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -17,13 +18,6 @@ import (
 // The rates limit only the copy. Records that producers append meanwhile do not count: see Pace in package replica.
 //
 // Kafka: the follower enforces its own rate, and the traffic of in-sync replicas in the lists uses up a part of each rate.
-
-const (
-	keyLeaderRate       = "leader.replication.throttled.rate"
-	keyFollowerRate     = "follower.replication.throttled.rate"
-	keyLeaderReplicas   = "leader.replication.throttled.replicas"
-	keyFollowerReplicas = "follower.replication.throttled.replicas"
-)
 
 // Unthrottled is the rate that stands for no limit.
 const Unthrottled = math.MaxInt64
@@ -39,13 +33,13 @@ func (l *Local) Throttled(tp wire.TopicPartition, follower wire.BrokerID) (byLea
 		return false, false
 	}
 	adding := p.adding&p.member(follower) != 0
-	byLeaderRate = l.LeaderRate() != Unthrottled && (adding || t.lists(keyLeaderReplicas, p.number, l.Self))
-	byFollowerRate = l.followerRate(follower) != Unthrottled && t.lists(keyFollowerReplicas, p.number, follower)
+	byLeaderRate = l.LeaderRate() != Unthrottled && (adding || t.lists(settings.KeyLeaderReplicas, p.number, l.Self))
+	byFollowerRate = l.followerRate(follower) != Unthrottled && t.lists(settings.KeyFollowerReplicas, p.number, follower)
 	return byLeaderRate, byFollowerRate
 }
 
 // LeaderRate returns the largest number of bytes per second that this broker sends, in total, to throttled replicas. It is at least 1.
-func (l *Local) LeaderRate() int64 { return max(1, l.Number(keyLeaderRate)) }
+func (l *Local) LeaderRate() int64 { return max(1, l.Number(settings.KeyLeaderRate)) }
 
 // FollowerShare returns the largest number of bytes per second that this broker sends to the throttled replicas of one follower.
 // It is at least 1. FollowerShare reads the state of all partitions on the follower.
@@ -59,7 +53,7 @@ func (l *Local) FollowerShare(follower wire.BrokerID) int64 {
 		if p.leader == noLeader || p.isr&p.member(follower) != 0 {
 			continue
 		}
-		if leader := p.replicas[p.leader]; !slices.Contains(leaders, leader) && t.lists(keyFollowerReplicas, p.number, follower) {
+		if leader := p.replicas[p.leader]; !slices.Contains(leaders, leader) && t.lists(settings.KeyFollowerReplicas, p.number, follower) {
 			leaders = append(leaders, leader)
 		}
 	}
@@ -69,8 +63,9 @@ func (l *Local) FollowerShare(follower wire.BrokerID) int64 {
 // followerRate returns the follower.replication.throttled.rate of another broker. The configuration file of that broker is not known
 // here, so the static configuration of this broker stands for it.
 func (l *Local) followerRate(follower wire.BrokerID) int64 {
-	k, _ := LookupBrokerKey(keyFollowerRate)
-	v, _ := k.inForce(nil, sources{broker: l.ownBrokerConfigs(follower), cluster: l.clusterConfigs, static: l.static})
+	k, _ := settings.LookupBrokerKey(settings.KeyFollowerRate)
+	src := sources{broker: l.ownBrokerConfigs(follower), cluster: l.clusterConfigs, static: l.static}
+	v, _ := src.inForce(k, nil)
 	if k.Validate(v.value) != nil { // see LenientKeys
 		return Unthrottled
 	}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"testing"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -18,12 +19,12 @@ func TestLeaderRateCanBeSetForAllBrokersOrForOne(t *testing.T) {
 	if rate := c.img.Local(1, nil).LeaderRate(); rate != Unthrottled {
 		t.Errorf("leader rate without a configuration = %d, want no limit", rate)
 	}
-	c.mustSet(allBrokers, keyLeaderRate, "1000")
-	c.mustSet(brokerOne, keyLeaderRate, "500")
+	c.mustSet(allBrokers, settings.KeyLeaderRate, "1000")
+	c.mustSet(brokerOne, settings.KeyLeaderRate, "500")
 	if one, other := c.img.Local(1, nil).LeaderRate(), c.img.Local(2, nil).LeaderRate(); one != 500 || other != 1000 {
 		t.Errorf("leader rates = %d on broker 1 and %d on others, want 500 and 1000", one, other)
 	}
-	c.mustSet(brokerOne, keyLeaderRate, "0")
+	c.mustSet(brokerOne, settings.KeyLeaderRate, "0")
 	if rate := c.img.Local(1, nil).LeaderRate(); rate != 1 {
 		t.Errorf("LeaderRate after the configured rate was set to 0 = %d, want 1, because callers understand 0 as no limit", rate)
 	}
@@ -48,14 +49,14 @@ func TestRatesApplyToListedReplicasOutsideISR(t *testing.T) {
 		id := c.createOn("t", ids{1, 2, 3})
 		c.mustJoin(id, 1, 2)
 		c.mustReassign(1, 2, 3, 4)
-		c.mustSet(topicT, keyLeaderReplicas, k.leaders)
-		c.mustSet(topicT, keyFollowerReplicas, k.followers)
+		c.mustSet(topicT, settings.KeyLeaderReplicas, k.leaders)
+		c.mustSet(topicT, settings.KeyFollowerReplicas, k.followers)
 		tp := wire.TopicPartition{Topic: id}
 		if leader, follower := c.img.Local(1, nil).Throttled(tp, k.broker); leader || follower {
 			t.Errorf("broker %d is throttled without a rate: %t, %t; want false", k.broker, leader, follower)
 		}
-		c.mustSet(allBrokers, keyLeaderRate, "1000")
-		c.mustSet(allBrokers, keyFollowerRate, "1000")
+		c.mustSet(allBrokers, settings.KeyLeaderRate, "1000")
+		c.mustSet(allBrokers, settings.KeyFollowerRate, "1000")
 		if leader, follower := c.img.Local(1, nil).Throttled(tp, k.broker); [2]bool{leader, follower} != k.want {
 			t.Errorf("broker %d is throttled with the lists %q and %q: %t, %t; want %v", k.broker, k.leaders, k.followers, leader, follower, k.want)
 		}
@@ -80,7 +81,7 @@ func TestLeadersOfThrottledReplicasShareRateOfFollower(t *testing.T) {
 		topics[name] = c.createOn(name, ids{leader, 1})
 		c.mustJoin(topics[name], leader)
 		if name != "unlisted" {
-			c.mustSet(wire.ConfigResource{Type: wire.ConfigTopic, Name: name}, keyFollowerReplicas, "0:1")
+			c.mustSet(wire.ConfigResource{Type: wire.ConfigTopic, Name: name}, settings.KeyFollowerReplicas, "0:1")
 		}
 	}
 	expect := func(when string, static map[string]string, want int64) {
@@ -90,10 +91,10 @@ func TestLeadersOfThrottledReplicasShareRateOfFollower(t *testing.T) {
 		}
 	}
 	expect("without a rate", nil, Unthrottled)
-	expect("with an invalid rate in its file", map[string]string{keyFollowerRate: "fast"}, Unthrottled)
-	expect("with a rate in its file", map[string]string{keyFollowerRate: "80"}, 40)
-	c.mustSet(wire.ConfigResource{Type: wire.ConfigBroker, Name: "2"}, keyFollowerRate, "6")
-	c.mustSet(brokerOne, keyFollowerRate, "1000")
+	expect("with an invalid rate in its file", map[string]string{settings.KeyFollowerRate: "fast"}, Unthrottled)
+	expect("with a rate in its file", map[string]string{settings.KeyFollowerRate: "80"}, 40)
+	c.mustSet(wire.ConfigResource{Type: wire.ConfigBroker, Name: "2"}, settings.KeyFollowerRate, "6")
+	c.mustSet(brokerOne, settings.KeyFollowerRate, "1000")
 	expect("while two leaders fill the follower", nil, 500)
 	c.mustJoin(topics["c"], 3, 1)
 	expect("after the other leader has finished", nil, 1000)

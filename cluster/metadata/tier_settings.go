@@ -5,33 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
-)
-
-// The broker keys that say where tiered topics keep their old records.
-const (
-	KeyTierURL         = "remote.storage.url"
-	KeyTierEndpoint    = "remote.storage.s3.endpoint"
-	KeyTierRegion      = "remote.storage.s3.region"
-	KeyTierCredentials = "remote.storage.s3.credentials"
-	KeyTierAccessKeyID = "remote.storage.s3.access.key.id"
-	KeyTierSecretKey   = "remote.storage.s3.secret.access.key"
-	KeyTierToken       = "remote.storage.s3.session.token"
-	KeyTierAddressing  = "remote.storage.s3.addressing"
-	KeyTierKMSKeyID    = "remote.storage.s3.sse.kms.key.id"
-	KeyTierSystem      = "remote.log.storage.system.enable"
-)
-
-// The broker keys behind TierSettings.
-const (
-	keyTierInterval    = "remote.log.manager.task.interval.ms"
-	keyTierListTimeout = "remote.list.offsets.request.timeout.ms"
-	keyTierCopyRate    = "remote.log.manager.copy.max.bytes.per.second"
-	keyTierFetchRate   = "remote.log.manager.fetch.max.bytes.per.second"
-	keyTierCache       = "remote.storage.cache.bytes"
-	keyTierCopiers     = "remote.log.manager.copier.thread.pool.size"
-	keyTierReaders     = "remote.log.reader.threads"
 )
 
 // TierSettings are the settings of a broker for tiered storage. All but Interval can change while the broker runs.
@@ -55,9 +31,9 @@ func (l *Local) TierSettings() TierSettings {
 		return 0
 	}
 	return TierSettings{
-		Interval: duration(keyTierInterval), ListTimeout: duration(keyTierListTimeout),
-		CopyRate: rate(keyTierCopyRate), FetchRate: rate(keyTierFetchRate), CacheBytes: l.Number(keyTierCache),
-		Copiers: int(l.Number(keyTierCopiers)), Readers: int(l.Number(keyTierReaders)),
+		Interval: duration(settings.KeyTierInterval), ListTimeout: duration(settings.KeyTierListTimeout),
+		CopyRate: rate(settings.KeyTierCopyRate), FetchRate: rate(settings.KeyTierFetchRate), CacheBytes: l.Number(settings.KeyTierCache),
+		Copiers: int(l.Number(settings.KeyTierCopiers)), Readers: int(l.Number(settings.KeyTierReaders)),
 	}
 }
 
@@ -73,13 +49,13 @@ type tierLimits struct{ localMillis, localBytes, lagMillis, lagBytes int64 }
 // set changes the field that belongs to a key, if there is one.
 func (l *tierLimits) set(key string, n int64) {
 	switch key {
-	case keyLocalAge:
+	case settings.KeyLocalAge:
 		l.localMillis = n
-	case keyLocalBytes:
+	case settings.KeyLocalBytes:
 		l.localBytes = n
-	case keyCopyLagAge:
+	case settings.KeyCopyLagAge:
 		l.lagMillis = n
-	case keyCopyLagBytes:
+	case settings.KeyCopyLagBytes:
 		l.lagBytes = n
 	}
 }
@@ -123,22 +99,22 @@ func stricter[T ~int64](a, b T) T {
 }
 
 // tiered reports whether the topic has remote.storage.enable. Brokers have no default for that key.
-func (t *topic) tiered() bool { return isOn(t.configs, keyTiered) }
+func (t *topic) tiered() bool { return isOn(t.configs, settings.KeyTiered) }
 
-func isOn(settings []Setting, key string) bool {
-	value, _ := setting(settings, key)
-	on, _ := parseBool(value)
+func isOn(own []Setting, key string) bool {
+	value, _ := setting(own, key)
+	on, _ := settings.ParseBool(value)
 	return on
 }
 
 // validateTiering checks the next settings of a topic by Kafka's rules for tiered storage. A new topic has no settings
 // before. A topic without tiering can have any limits, since earlier versions of Troupe have ignored them.
 func (img *Image) validateTiering(name string, before, next []Setting, src sources) error {
-	was, is := isOn(before, keyTiered), isOn(next, keyTiered)
+	was, is := isOn(before, settings.KeyTiered), isOn(next, settings.KeyTiered)
 	switch {
-	case was && !is && !isOn(next, keyDeleteOnDisable):
+	case was && !is && !isOn(next, settings.KeyDeleteOnDisable):
 		return wire.Errorf(wire.InvalidConfig, "turning %s off deletes the uploaded records: also set %s=true, "+
-			"or keep them and stop the uploads with %s=true", keyTiered, keyDeleteOnDisable, keyCopyDisabled)
+			"or keep them and stop the uploads with %s=true", settings.KeyTiered, settings.KeyDeleteOnDisable, settings.KeyCopyDisabled)
 	case !is:
 		return nil
 	case !was:
@@ -152,11 +128,11 @@ func (img *Image) validateTiering(name string, before, next []Setting, src sourc
 			return topicValue(key, before, src) != topicValue(key, next, src)
 		})
 	}
-	if changed(keyCleanupPolicy) && compacts(next, src) {
-		return wire.Errorf(wire.InvalidConfig, "a compacted topic cannot have %s=true: cleanup.policy must be delete or empty", keyTiered)
+	if changed(settings.KeyCleanupPolicy) && compacts(next, src) {
+		return wire.Errorf(wire.InvalidConfig, "a compacted topic cannot have %s=true: cleanup.policy must be delete or empty", settings.KeyTiered)
 	}
 	for _, keys := range ageAndSizeKeys {
-		if err := keys.validate(next, src); err != nil && changed(keys.total, keys.local, keys.lag, keyCopyDisabled) {
+		if err := keys.validate(next, src); err != nil && changed(keys.total, keys.local, keys.lag, settings.KeyCopyDisabled) {
 			return err
 		}
 	}
@@ -164,19 +140,19 @@ func (img *Image) validateTiering(name string, before, next []Setting, src sourc
 }
 
 func compacts(own []Setting, src sources) bool {
-	return slices.Contains(splitList(topicValue(keyCleanupPolicy, own, src).value), policyCompact)
+	return slices.Contains(settings.SplitList(topicValue(settings.KeyCleanupPolicy, own, src).value), settings.PolicyCompact)
 }
 
 // allowsTiering returns an error if the cluster cannot begin to tier a topic.
 func (img *Image) allowsTiering(name string, src sources) error {
 	switch {
 	case wire.IsInternalTopic(name):
-		return wire.Errorf(wire.InvalidConfig, "the internal topic %s cannot have %s=true", name, keyTiered)
+		return wire.Errorf(wire.InvalidConfig, "the internal topic %s cannot have %s=true", name, settings.KeyTiered)
 	case img.metadataVersion() < versionBackups:
 		return wire.Errorf(wire.InvalidConfig,
-			`%s=true needs a newer metadata version: upgrade all brokers, and run "troupe cluster finish-upgrade"`, keyTiered)
-	case src.static[KeyTierURL] == "":
-		return wire.Errorf(wire.InvalidConfig, "%s=true needs a store: set %s on all brokers, and restart them", keyTiered, KeyTierURL)
+			`%s=true needs a newer metadata version: upgrade all brokers, and run "troupe cluster finish-upgrade"`, settings.KeyTiered)
+	case src.static[settings.KeyTierURL] == "":
+		return wire.Errorf(wire.InvalidConfig, "%s=true needs a store: set %s on all brokers, and restart them", settings.KeyTiered, settings.KeyTierURL)
 	}
 	return nil
 }
@@ -184,7 +160,10 @@ func (img *Image) allowsTiering(name string, src sources) error {
 // tierLimitKeys are the keys of the three limits of a tiered topic, either for the age or for the size.
 type tierLimitKeys struct{ total, local, lag string }
 
-var ageAndSizeKeys = []tierLimitKeys{{"retention.ms", keyLocalAge, keyCopyLagAge}, {"retention.bytes", keyLocalBytes, keyCopyLagBytes}}
+var ageAndSizeKeys = []tierLimitKeys{
+	{"retention.ms", settings.KeyLocalAge, settings.KeyCopyLagAge},
+	{"retention.bytes", settings.KeyLocalBytes, settings.KeyCopyLagBytes},
+}
 
 func (k tierLimitKeys) validate(own []Setting, src sources) error {
 	of := func(key string) int64 { return topicValue(key, own, src).number() }
@@ -197,9 +176,9 @@ func (k tierLimitKeys) validate(own []Setting, src sources) error {
 		return wire.Errorf(wire.InvalidConfig, "%s must not be unlimited (-1) while %s is %d", k.local, k.total, total)
 	case local > total && total >= 0:
 		return wire.Errorf(wire.InvalidConfig, "%s (%d) must not be more than %s (%d)", k.local, local, k.total, total)
-	case local != total && isOn(own, keyCopyDisabled):
+	case local != total && isOn(own, settings.KeyCopyDisabled):
 		return wire.Errorf(wire.InvalidConfig, "with %s=true, new records stay on disk: set %s to -2, or to the value of %s (%d)",
-			keyCopyDisabled, k.local, k.total, total)
+			settings.KeyCopyDisabled, k.local, k.total, total)
 	case lag > local && local >= 0:
 		return wire.Errorf(wire.InvalidConfig, "%s (%d) must not be more than %s (%d)", k.lag, lag, k.local, local)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -13,7 +14,7 @@ import (
 func clusterWithStore(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(t, 1)
-	c.env.Static = map[string]string{KeyTierURL: "file:///tiers"}
+	c.env.Static = map[string]string{settings.KeyTierURL: "file:///tiers"}
 	return c
 }
 
@@ -51,7 +52,7 @@ func TestLimitsOfTieredTopicAreResolved(t *testing.T) {
 }
 
 func TestSettingsAreValidatedOnlyForTieredTopics(t *testing.T) {
-	for settings, want := range map[string]string{
+	for given, want := range map[string]string{
 		"cleanup.policy compact":                                "compacted",
 		"cleanup.policy delete,compact":                         "compacted",
 		"retention.ms 5 local.retention.ms 6":                   "local.retention.ms (6) must not be more than retention.ms (5)",
@@ -65,58 +66,58 @@ func TestSettingsAreValidatedOnlyForTieredTopics(t *testing.T) {
 		"retention.ms -1 local.retention.ms -1":                 "",
 		"local.retention.bytes 5 remote.copy.lag.bytes 5":       "",
 	} {
-		c, pairs := clusterWithStore(t), strings.Fields(settings)
-		expectRefusal(t, "creation with "+settings, c.create("new", 1, 1, append(pairs, keyTiered, "true")...).Err, want)
+		c, pairs := clusterWithStore(t), strings.Fields(given)
+		expectRefusal(t, "creation with "+given, c.create("new", 1, 1, append(pairs, settings.KeyTiered, "true")...).Err, want)
 		c.mustCreate("t", 1, 1, pairs...)
-		expectRefusal(t, "tiering of a topic with "+settings, c.alter(topicT, false, set(keyTiered, "true")), want)
+		expectRefusal(t, "tiering of a topic with "+given, c.alter(topicT, false, set(settings.KeyTiered, "true")), want)
 
 		c = clusterWithStore(t)
-		c.mustCreate("t", 1, 1, keyTiered, "true")
+		c.mustCreate("t", 1, 1, settings.KeyTiered, "true")
 		var changes []wire.ConfigChange
 		for i := 0; i < len(pairs); i += 2 {
 			changes = append(changes, set(pairs[i], pairs[i+1]))
 		}
-		expectRefusal(t, "change of a tiered topic to "+settings, c.alter(topicT, false, changes...), want)
+		expectRefusal(t, "change of a tiered topic to "+given, c.alter(topicT, false, changes...), want)
 	}
 }
 
 func TestTieringNeedsStoreUpgradeAndOrdinaryTopic(t *testing.T) {
-	expectRefusal(t, "without a store", newCluster(t, 1).create("t", 1, 1, keyTiered, "true").Err, "set remote.storage.url")
+	expectRefusal(t, "without a store", newCluster(t, 1).create("t", 1, 1, settings.KeyTiered, "true").Err, "set remote.storage.url")
 	c := clusterWithStore(t)
-	on := []Setting{{keyTiered, "true"}}
+	on := []Setting{{settings.KeyTiered, "true"}}
 	expectRefusal(t, "internal topic", c.img.validateTiering(wire.OffsetsTopic, nil, on, c.img.sources(c.env.Static)), "internal")
 	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: 6}})
-	expectRefusal(t, "before the upgrade", c.create("t", 1, 1, keyTiered, "true").Err, "finish-upgrade")
+	expectRefusal(t, "before the upgrade", c.create("t", 1, 1, settings.KeyTiered, "true").Err, "finish-upgrade")
 }
 
 func TestTurningTieringOffNeedsDeleteOnDisable(t *testing.T) {
 	for name, change := range map[string]wire.ConfigChange{
-		"false": set(keyTiered, "false"), "removal": unset(keyTiered), "replacement": set("retention.ms", "5"),
+		"false": set(settings.KeyTiered, "false"), "removal": unset(settings.KeyTiered), "replacement": set("retention.ms", "5"),
 	} {
 		c, replace := clusterWithStore(t), name == "replacement"
-		c.mustCreate("t", 1, 1, keyTiered, "true")
+		c.mustCreate("t", 1, 1, settings.KeyTiered, "true")
 		expectRefusal(t, name, c.alter(topicT, replace, change), "also set remote.log.delete.on.disable=true")
-		if err := c.alter(topicT, replace, change, set(keyDeleteOnDisable, "true")); err != nil || c.img.topicByName("t").tiered() {
-			t.Errorf("%s with %s: error = %v, want a topic without tiering", name, keyDeleteOnDisable, err)
+		if err := c.alter(topicT, replace, change, set(settings.KeyDeleteOnDisable, "true")); err != nil || c.img.topicByName("t").tiered() {
+			t.Errorf("%s with %s: error = %v, want a topic without tiering", name, settings.KeyDeleteOnDisable, err)
 		}
 	}
 }
 
 func TestTieredTopicAcceptsOtherChangesAfterBrokersHaveChanged(t *testing.T) {
 	c := clusterWithStore(t)
-	c.mustCreate("t", 1, 1, keyTiered, "true", keyLocalAge, "5000")
+	c.mustCreate("t", 1, 1, settings.KeyTiered, "true", settings.KeyLocalAge, "5000")
 	c.env.Static = map[string]string{"log.cleanup.policy": "compact", "log.retention.ms": "1000"}
 	expectRefusal(t, "change of another key", c.alter(topicT, false, set("retention.bytes", "5")), "")
 }
 
 func TestClientsCanChangeRatesOfTieringButNotItsPlace(t *testing.T) {
 	c := clusterWithStore(t)
-	for _, key := range []string{KeyTierURL, KeyTierEndpoint, KeyTierRegion, KeyTierCredentials, KeyTierAccessKeyID, KeyTierSecretKey} {
+	for _, key := range []string{settings.KeyTierURL, settings.KeyTierEndpoint, settings.KeyTierRegion, settings.KeyTierCredentials, settings.KeyTierAccessKeyID, settings.KeyTierSecretKey} {
 		if err := c.alter(allBrokers, false, set(key, "static")); wire.Code(err) != wire.InvalidRequest {
 			t.Errorf("change of %s returned %v, want INVALID_REQUEST", key, err)
 		}
 	}
-	expectRefusal(t, "change of a rate", c.alter(allBrokers, false, set(keyTierCopyRate, "5")), "")
+	expectRefusal(t, "change of a rate", c.alter(allBrokers, false, set(settings.KeyTierCopyRate, "5")), "")
 	want := TierSettings{Interval: 30 * time.Second, ListTimeout: 30 * time.Second, CopyRate: 5, CacheBytes: 256 << 20, Copiers: 4, Readers: 32}
 	if got := c.img.Local(1, nil).TierSettings(); got != want {
 		t.Errorf("settings = %+v, want %+v", got, want)
@@ -125,7 +126,7 @@ func TestClientsCanChangeRatesOfTieringButNotItsPlace(t *testing.T) {
 
 func TestRestoredTopicIsTieredOnlyWithStoreAndWithoutCompaction(t *testing.T) {
 	c := clusterWithStore(t)
-	c.mustCreate("t", 1, 1, keyTiered, "true")
+	c.mustCreate("t", 1, 1, settings.KeyTiered, "true")
 	saved := c.img.topicByName("t").save(sources{static: map[string]string{"log.cleanup.policy": "compact,delete"}})
 	for name, tc := range map[string]struct {
 		static            map[string]string
@@ -134,7 +135,7 @@ func TestRestoredTopicIsTieredOnlyWithStoreAndWithoutCompaction(t *testing.T) {
 	}{
 		"with a store":    {c.env.Static, nil, true, false},
 		"without a store": {nil, nil, false, false},
-		"with compaction": {c.env.Static, []Setting{{keyCleanupPolicy, "compact"}}, false, true},
+		"with compaction": {c.env.Static, []Setting{{settings.KeyCleanupPolicy, "compact"}}, false, true},
 	} {
 		configs, untiered := c.img.restoredSettings(&saved, tc.override, c.img.sources(tc.static))
 		if got := c.img.defaults.with(&topic{configs: configs}); got.Tiered != tc.tiered || untiered == tc.tiered || got.Compact != tc.compacted {

@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -22,7 +23,7 @@ func (img *Image) Detached(tp wire.TopicPartition, id tier.ID) bool {
 	t, p, _ := img.partition(tp.Topic, tp.Partition)
 	head, _ := img.Tier(tp)
 	// An operator may have turned tiering off since the recovery. A folder from before a fork outlasts that.
-	givenUp := !p.recovered() && isOn(t.configs, keyDeleteOnDisable)
+	givenUp := !p.recovered() && isOn(t.configs, settings.KeyDeleteOnDisable)
 	return head.ID == 0 && !img.TierDropped(tp, id) && !givenUp
 }
 
@@ -52,7 +53,7 @@ func (c AttachTiers) Decide(img *Image, env Env) Decision {
 // settingsToAttach returns the settings that turn tiering on without deleting a record. The lost settings probably had
 // a longer retention, so the recovered one applies only to the disks.
 func (t *topic) settingsToAttach(src sources) []Setting {
-	set := []Setting{{keyTiered, "true"}}
+	set := []Setting{{settings.KeyTiered, "true"}}
 	for _, keys := range ageAndSizeKeys {
 		if set = append(set, Setting{keys.total, "-1"}); topicValue(keys.local, t.configs, src).number() == asTotal {
 			set = append(set, Setting{keys.local, topicValue(keys.total, t.configs, src).value})

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -32,6 +33,6 @@ func TestTierIsAttachedOnceAndOnlyAfterRecovery(t *testing.T) {
 	if got := config.Tier(); got.Total.Age >= 0 || got.Local.Age != time.Second {
 		t.Errorf("limits = %+v, want only a local retention of 1s", got)
 	}
-	apply(&ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: "t"}, Unset: []string{keyTiered}})
+	apply(&ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: "t"}, Unset: []string{settings.KeyTiered}})
 	attach("of a dropped tier", 5, tier.Head{})
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -110,9 +111,10 @@ func (l *compressionLevels) of(codec string) int {
 
 func defaultsFrom(src sources) *topicDefaults {
 	d := &topicDefaults{TopicConfig: TopicConfig{Limits: new(wire.RecordLimits)}}
-	for i := range topicKeys {
-		if v, ok := topicKeys[i].inForce(nil, src); ok {
-			d.set(&d.levels, topicKeys[i].Name, v.text())
+	keys := settings.TopicKeys()
+	for i := range keys {
+		if v, ok := src.inForce(&keys[i], nil); ok {
+			d.set(&d.levels, keys[i].Name, v.text())
 		}
 	}
 	d.Limits.CompressionLevel = d.levels.of(d.Limits.Compression)
@@ -142,7 +144,7 @@ func (d *topicDefaults) with(t *topic) TopicConfig {
 // segment.bytes. Keys are set in alphabetical order, so set gets internal.segment.bytes first, and then ignores segment.bytes.
 func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	number := func() int64 { n, _ := strconv.ParseInt(value, 10, 64); return n }
-	yes := func() bool { v, _ := parseBool(value); return v }
+	yes := func() bool { v, _ := settings.ParseBool(value); return v }
 	switch key {
 	case "retention.ms":
 		c.RetentionAge = durationOrForever(number())
@@ -160,29 +162,29 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.MinISR = int(number())
 	case "unclean.leader.election.enable":
 		c.UncleanElection = yes()
-	case keyDeadLetters:
+	case settings.KeyDeadLetters:
 		c.DeadLetters = yes()
-	case keyTiered:
+	case settings.KeyTiered:
 		c.Tiered = yes()
-	case keyCopyDisabled:
+	case settings.KeyCopyDisabled:
 		c.copyDisabled = yes()
 	case "max.message.bytes":
 		c.Limits.MaxBatchBytes = int(min(number(), wire.LargestBatchBytes))
 	case "max.decompressed.message.bytes":
 		c.Limits.MaxDecompressedBytes = int(number())
-	case keyCheckCompressed:
+	case settings.KeyCheckCompressed:
 		c.Limits.CheckCompressed = yes()
 	case "message.timestamp.type":
 		c.Limits.LogAppendTime = value == "LogAppendTime"
-	case keyCleanupPolicy:
-		policies := splitList(value)
-		c.Delete, c.Compact = slices.Contains(policies, policyDelete), slices.Contains(policies, policyCompact)
+	case settings.KeyCleanupPolicy:
+		policies := settings.SplitList(value)
+		c.Delete, c.Compact = slices.Contains(policies, settings.PolicyDelete), slices.Contains(policies, settings.PolicyCompact)
 		c.Limits.Compacted = c.Compact
 	case "min.cleanable.dirty.ratio":
 		c.MinDirtyRatio, _ = strconv.ParseFloat(value, 64)
 	case "compression.type":
 		c.Limits.Compression = value
-	case keyDurability: // topic.replicated has it; a failed ParseInt would allocate an error for each request
+	case settings.KeyDurability: // topic.replicated has it; a failed ParseInt would allocate an error for each request
 	default:
 		n := number()
 		levels.set(key, int(n))
@@ -202,13 +204,23 @@ func (c *TopicConfig) setTimeLimit(key string, millis int64) {
 		c.Limits.TimestampBefore = durationOrForever(millis)
 	case "message.timestamp.after.max.ms":
 		c.Limits.TimestampAfter = durationOrForever(millis)
-	case keyMinCompactionLag:
+	case settings.KeyMinCompactionLag:
 		c.MinCompactionLag = durationOrMax(millis)
-	case keyMaxCompactionLag:
+	case settings.KeyMaxCompactionLag:
 		c.MaxCompactionLag = durationOrMax(millis)
 	case "delete.retention.ms":
 		c.DeleteRetention = durationOrMax(millis)
 	}
+}
+
+// validateCompactionLags refuses a minimum compaction lag above the maximum. It does so only if one of these two keys changes.
+// Earlier versions of Troupe accepted such settings, and a topic that has them must still accept changes of other keys.
+func validateCompactionLags(own []Setting, src sources, changed func(key string) bool) error {
+	least, most := topicValue(settings.KeyMinCompactionLag, own, src).number(), topicValue(settings.KeyMaxCompactionLag, own, src).number()
+	if least <= most || !changed(settings.KeyMinCompactionLag) && !changed(settings.KeyMaxCompactionLag) {
+		return nil
+	}
+	return wire.Errorf(wire.InvalidConfig, "%s (%d) must not be more than %s (%d)", settings.KeyMinCompactionLag, least, settings.KeyMaxCompactionLag, most)
 }
 
 // durationOrForever converts milliseconds to a duration. If the number is negative or too large for a duration, it returns -1,

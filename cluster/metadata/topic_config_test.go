@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -89,15 +90,15 @@ func TestTopicConfigCombinesSettingsAndDefaults(t *testing.T) {
 func TestEveryKeyWithAnEffectChangesTheTopicConfig(t *testing.T) {
 	// The durability is fixed when the topic is created, and remote.log.delete.on.disable only allows a change. The lists of
 	// throttled replicas are no part of TopicConfig: throttles_test.go tests them.
-	without := []string{keyDeleteOnDisable, "durability", keyLeaderReplicas, keyFollowerReplicas}
+	without := []string{settings.KeyDeleteOnDisable, "durability", settings.KeyLeaderReplicas, settings.KeyFollowerReplicas}
 	other := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1",
 		"compression.type": "snappy", "message.timestamp.type": "LogAppendTime", "unclean.leader.election.enable": "true",
 		"errors.deadletterqueue.group.enable": "true", "message.decompression.check.enable": "true",
-		keyTiered: "true", keyCopyDisabled: "true",
+		settings.KeyTiered: "true", settings.KeyCopyDisabled: "true",
 	}
-	for _, k := range TopicKeys() {
-		if k.Effect == NoEffect || slices.Contains(without, k.Name) {
+	for _, k := range settings.TopicKeys() {
+		if k.Effect == settings.NoEffect || slices.Contains(without, k.Name) {
 			continue
 		}
 		value := cmp.Or(other[k.Name], "2000000")
@@ -168,5 +169,18 @@ func TestSegmentJitterDiffersBetweenPartitions(t *testing.T) {
 	c.SegmentJitter = 0
 	if age := c.SegmentAgeOf(wire.TopicPartition{}); age != time.Hour {
 		t.Errorf("segment age without jitter = %s, want 1h", age)
+	}
+}
+
+// A topic without settings takes its values from the broker keys. The documented defaults of the topic keys must be the
+// same values.
+func TestDefaultsOfTopicKeysAgreeWithTheirBrokerKeys(t *testing.T) {
+	for _, k := range settings.TopicKeys() {
+		if k.Unset || k.Effect == settings.NoEffect {
+			continue
+		}
+		if v, _ := (sources{}).inForce(&k, nil); v.text() != k.Default {
+			t.Errorf("default of topic key %s = %s, but broker key %s gives %s; want the same", k.Name, k.Default, v.name, v.text())
+		}
 	}
 }

@@ -3,6 +3,7 @@ package metadata
 import (
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/twin"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -10,12 +11,9 @@ import (
 // versionClaims is the first metadata version in which a cluster claims its stores.
 const versionClaims = 8
 
-// KeyDeleteDelay is the broker key behind DeleteDelay.
-const KeyDeleteDelay = "store.delete.delay.ms"
-
 // DeleteDelay returns how long deletions in the stores of tiers and backups wait.
 func (l *Local) DeleteDelay() time.Duration {
-	return min(durationOrMax(l.Number(KeyDeleteDelay)), longestWait)
+	return min(durationOrMax(l.Number(settings.KeyDeleteDelay)), longestWait)
 }
 
 // StoreClaim is the claim of a cluster to its folders in the stores of tiers and backups. Package twin explains it.

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cluster/sim/play"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/wire"
@@ -30,7 +30,7 @@ const (
 	pageChunks  = 6
 )
 
-var storeSettings = map[string]string{metadata.KeyTierURL: "file:///bucket"}
+var storeSettings = map[string]string{settings.KeyTierURL: "file:///bucket"}
 
 // TieringProfile describes the cluster and the faults of one seed of RunTiering.
 type TieringProfile struct {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -127,26 +127,18 @@ func (l *portLimits) leave(host string) {
 	}
 }
 
-// The keys of the limits.
-const (
-	keyMaxConnections = "max.connections"
-	keyPerIP          = "max.connections.per.ip"
-	keyPerIPOverrides = "max.connections.per.ip.overrides"
-	keyCreationRate   = "max.connection.creation.rate"
-)
-
 // configure changes the limits while connections are open. If the overrides have changed, it returns the host names
 // in the overrides, with their limits. The caller must pass them to find, which looks up their addresses.
 func (l *clientLimits) configure(c Config) (hosts map[string]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.perHost, l.rate.perSecond = int(c.number(keyPerIP)), c.number(keyCreationRate)
-	if l.overrides == c.Static[keyPerIPOverrides] {
+	l.perHost, l.rate.perSecond = int(c.number(settings.KeyPerIP)), c.number(settings.KeyCreationRate)
+	if l.overrides == c.Static[settings.KeyPerIPOverrides] {
 		return nil
 	}
-	l.overrides = c.Static[keyPerIPOverrides]
+	l.overrides = c.Static[settings.KeyPerIPOverrides]
 	l.of, hosts = make(map[string]int), make(map[string]int)
-	overrides, _ := metadata.ParseConnectionOverrides(l.overrides) // valid, since the value was checked when it was set
+	overrides, _ := settings.ParseConnectionOverrides(l.overrides) // valid, since the value was checked when it was set
 	for host, limit := range overrides {
 		if ip, ok := wire.CanonicalIP(host); ok {
 			l.of[ip] = limit
@@ -169,7 +161,8 @@ func (l *clientLimits) find(ctx context.Context, overrides string, hosts map[str
 			return
 		}
 		if !warned {
-			log.Warn("cannot find the address of a host with its own limit of connections; the broker tries again", "key", keyPerIPOverrides, "err", err)
+			log.Warn("cannot find the address of a host with its own limit of connections; the broker tries again",
+				"key", settings.KeyPerIPOverrides, "err", err)
 		}
 		if sleepJittered(ctx, lookupPause) != nil {
 			return
@@ -211,6 +204,6 @@ func (l *clientLimits) override(overrides string, addresses []netip.Addr, limit 
 // limitClients applies the limits of a configuration.
 func (n *Node) limitClients(c Config) {
 	if hosts := n.limits.configure(c); len(hosts) > 0 {
-		n.tasks.Go(func() { n.limits.find(n.life, c.Static[keyPerIPOverrides], hosts, n.log) })
+		n.tasks.Go(func() { n.limits.find(n.life, c.Static[settings.KeyPerIPOverrides], hosts, n.log) })
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
@@ -31,7 +32,7 @@ func newLimits(t *testing.T, settings ...string) *clientLimits {
 func TestLimitOfHostAppliesOnceItsAddressIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, c := newLimits(t), DefaultConfig()
-		c.Static[keyPerIPOverrides] = "till:1"
+		c.Static[settings.KeyPerIPOverrides] = "till:1"
 		failures := 2
 		l.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
 			if failures--; failures >= 0 {
@@ -50,7 +51,7 @@ func TestLimitOfHostAppliesOnceItsAddressIsFound(t *testing.T) {
 func TestLookupOfHostEndsWhenLimitIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, c := newLimits(t), DefaultConfig()
-		c.Static[keyPerIPOverrides] = "till:1"
+		c.Static[settings.KeyPerIPOverrides] = "till:1"
 		lookups := 0
 		l.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
 			if lookups++; lookups == 3 {
@@ -67,7 +68,7 @@ func TestLookupOfHostEndsWhenLimitIsRemoved(t *testing.T) {
 }
 
 func TestConnectionsAreLimitedByHostAndListener(t *testing.T) {
-	all := newLimits(t, keyPerIP, "2", keyPerIPOverrides, "10.0.0.1:3,::1:0")
+	all := newLimits(t, settings.KeyPerIP, "2", settings.KeyPerIPOverrides, "10.0.0.1:3,::1:0")
 	inside, outside := &portLimits{all: all}, &portLimits{all: all, max: 2}
 	for _, c := range []struct {
 		port *portLimits
@@ -146,7 +147,7 @@ func TestConnectionsAreReservedForClientsOnThisMachine(t *testing.T) {
 }
 
 func TestNewConnectionsAreDelayedAboveRate(t *testing.T) {
-	all := newLimits(t, keyCreationRate, "10")
+	all := newLimits(t, settings.KeyCreationRate, "10")
 	slow, fast := &portLimits{all: all, rate: pace{perSecond: 2}}, &portLimits{all: all}
 	now := time.Unix(1000, 0)
 	for i, want := range []time.Duration{0, 0, time.Second / 2} {
@@ -169,7 +170,7 @@ func TestNewConnectionsAreDelayedAboveRate(t *testing.T) {
 
 func TestAcceptorClosesConnectionAboveLimitOfHost(t *testing.T) {
 	log := &logBuffer{}
-	all := newLimits(t, keyPerIP, "1")
+	all := newLimits(t, settings.KeyPerIP, "1")
 	_, address := startMux(t, func(m *mux) {
 		m.acceptor.limits = &portLimits{all: all}
 		m.acceptor.listener.log = slog.New(slog.NewTextHandler(log, nil))

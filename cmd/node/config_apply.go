@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cmd/input"
 )
 
@@ -20,39 +20,39 @@ type reader struct {
 }
 
 // newConfig checks all settings and puts them into a Config.
-func newConfig(settings map[string]Setting, r reader) (Config, error) {
+func newConfig(given map[string]Setting, r reader) (Config, error) {
 	config := DefaultConfig()
-	settings, config.Objections = dropInvalidLenient(settings)
+	given, config.Objections = dropInvalidLenient(given)
 	var problems []error
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		setting := settings[key]
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		setting := given[key]
 		if err := config.apply(setting, r); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", cmp.Or(setting.Origin, key), err))
 		}
 	}
 	var err error
-	if config.Quorum, err = readQuorum(settings, r.names); err != nil {
+	if config.Quorum, err = readQuorum(given, r.names); err != nil {
 		problems = append(problems, err)
 	}
-	if config.Listeners, err = r.readListeners(settings); err != nil {
+	if config.Listeners, err = r.readListeners(given); err != nil {
 		problems = append(problems, err)
 	}
-	if config.AdminSecurity.TLS, err = r.adminTLS(settings); err != nil {
+	if config.AdminSecurity.TLS, err = r.adminTLS(given); err != nil {
 		problems = append(problems, err)
 	}
-	if err = config.readStores(settings); err != nil {
+	if err = config.readStores(given); err != nil {
 		problems = append(problems, err)
 	}
-	if config.registry, err = readRegistry(settings); err != nil {
+	if config.registry, err = readRegistry(given); err != nil {
 		problems = append(problems, err)
 	}
 	if len(problems) > 0 {
 		return Config{}, errors.Join(problems...)
 	}
-	if err := config.checkSecurity(settings, r); err != nil {
+	if err := config.checkSecurity(given, r); err != nil {
 		return Config{}, err
 	}
-	config.objectToKeys(settings, r.names)
+	config.objectToKeys(given, r.names)
 	config.Objections = append(config.Objections, replicationObjections(config.Static)...)
 	slices.Sort(config.Ignored)
 	if err := config.Validate(); err != nil {
@@ -75,7 +75,7 @@ func (c *Config) apply(setting Setting, r reader) (err error) {
 			setting.Value = "hidden"
 		}
 	default:
-		if o, ofListener := splitOverride(setting.Key); ofListener && metadata.IsListenerKey(o.key) {
+		if o, ofListener := splitOverride(setting.Key); ofListener && settings.IsListenerKey(o.key) {
 			if _, setting.Value, err = checkKey(o.key, setting.Value); err == nil {
 				c.Static[setting.Key] = setting.Value
 			}

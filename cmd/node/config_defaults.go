@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -23,7 +23,7 @@ const defaultPort = "9092"
 // isDefaultVariable reports whether a variable has a default. TROUPE_DEFAULT_REPLICATION_FACTOR has none: it sets the
 // key default.replication.factor.
 func isDefaultVariable(name string) bool {
-	_, isKey := metadata.LookupBrokerKey(environmentKey(strings.TrimPrefix(name, EnvironmentPrefix)))
+	_, isKey := settings.LookupBrokerKey(environmentKey(strings.TrimPrefix(name, EnvironmentPrefix)))
 	return strings.HasPrefix(name, defaultPrefix) && !isKey
 }
 
@@ -125,7 +125,7 @@ func (l *loader) givenFor(key string) (Setting, bool) {
 	if s, found := l.settings[key]; found {
 		return s, true
 	}
-	for _, topicKey := range metadata.TopicKeys() {
+	for _, topicKey := range settings.TopicKeys() {
 		var same []string
 		for _, synonym := range topicKey.Synonyms {
 			same = append(same, synonym.Name)

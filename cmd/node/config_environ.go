@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cmd/input"
 )
 
@@ -45,19 +45,19 @@ var secretVariables = map[string]struct {
 
 // environmentSettings returns the settings of the TROUPE_ variables.
 func environmentSettings(environ []string) []Setting {
-	var settings []Setting
+	var given []Setting
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		if !strings.HasPrefix(name, EnvironmentPrefix) || isForeign(name) || isDefaultVariable(name) {
 			continue
 		}
-		settings = append(settings, Setting{
+		given = append(given, Setting{
 			Key:    environmentKey(strings.TrimPrefix(name, EnvironmentPrefix)),
 			Value:  value,
 			Origin: name,
 		})
 	}
-	return settings
+	return given
 }
 
 // environmentKey returns the key that a variable sets. The parameter is the name of the variable without its prefix.
@@ -68,7 +68,7 @@ func environmentKey(name string) string {
 	key := strings.ReplaceAll(strings.ToLower(name), "_", ".")
 	rest, ofListener := strings.CutPrefix(key, overridePrefix)
 	for at := 0; ofListener && at < len(rest); at++ {
-		if rest[at] != '.' || !metadata.IsListenerKey(rest[at+1:]) {
+		if rest[at] != '.' || !settings.IsListenerKey(rest[at+1:]) {
 			continue
 		}
 		listener, general := rest[:at], rest[at:]
@@ -100,13 +100,13 @@ func isForeign(name string) bool {
 // all kinds use variables with the prefix KAFKA_. So a variable that matches no configuration key of a broker causes no
 // error: the second result lists such variables. The values of some variables are names of files in the directory that
 // the second parameter gives. The error lists each of these files that cannot be read.
-func kafkaVariables(environ []string, secrets string) (settings []Setting, unknown []string, err error) {
+func kafkaVariables(environ []string, secrets string) (given []Setting, unknown []string, err error) {
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		rest, found := strings.CutPrefix(name, kafkaPrefix)
 		if options := jaasOption.FindAllStringSubmatch(value, -1); options != nil && name == kafkaPrefix+"OPTS" {
 			path := strings.Trim(options[len(options)-1][1], `"'`) // in Java, the last option counts
-			settings = append(settings, Setting{Key: keyJAASFile, Value: path, Origin: name})
+			given = append(given, Setting{Key: keyJAASFile, Value: path, Origin: name})
 		}
 		if !found || value == "" || configuresImage(rest) {
 			continue
@@ -120,7 +120,7 @@ func kafkaVariables(environ []string, secrets string) (settings []Setting, unkno
 				}
 				value = content
 			}
-			settings = append(settings, Setting{Key: secret.key, Value: value, Origin: name})
+			given = append(given, Setting{Key: secret.key, Value: value, Origin: name})
 			continue
 		}
 		key := kafkaKey.Replace(strings.ToLower(strings.TrimPrefix(rest, bitnamiPrefix)))
@@ -128,13 +128,13 @@ func kafkaVariables(environ []string, secrets string) (settings []Setting, unkno
 			key = environmentKey(own) // Bitnami's image needs no __ in the names of the listeners SASL_SSL and SASL_PLAINTEXT
 		}
 		if isKafkaKey(key) {
-			settings = append(settings, Setting{Key: key, Value: value, Origin: name})
+			given = append(given, Setting{Key: key, Value: value, Origin: name})
 		} else {
 			unknown = append(unknown, name)
 		}
 	}
 	slices.Sort(unknown)
-	return settings, unknown, err
+	return given, unknown, err
 }
 
 // kafkaKey turns the name of a variable into a key. It replaces the longest run of _ first.
@@ -142,7 +142,7 @@ var kafkaKey = strings.NewReplacer("___", "-", "__", "_", "_", ".")
 
 // isKafkaKey reports whether Kafka has a broker configuration with this name.
 func isKafkaKey(key string) bool {
-	_, known := metadata.LookupBrokerKey(key)
+	_, known := settings.LookupBrokerKey(key)
 	return known || key == "broker.id" || isOfFamily(key)
 }
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cmd/input"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
@@ -57,12 +57,12 @@ type jaasPlace struct {
 
 // readJAAS adds the JAAS configuration of each mechanism to l.SASL. A mistake is an error only in a text with users: a
 // broker that started without these users would refuse its clients. Other mistakes are objections.
-func (r reader) readJAAS(l *Listener, settings map[string]Setting) error {
-	own := settingsOf(l.Name, "", settings)
+func (r reader) readJAAS(l *Listener, given map[string]Setting) error {
+	own := settingsOf(l.Name, "", given)
 	file, general := r.jaasFile(l.Name, own[keyJAASFile]), jaasValue(keyJAAS, own[keyJAAS])
 	for _, mechanism := range l.SASL.Mechanisms {
 		place := general
-		if s, _ := findOverride(settings, override{l.Name, mechanism, keyJAAS}); s.Value != "" {
+		if s, _ := findOverride(given, override{l.Name, mechanism, keyJAAS}); s.Value != "" {
 			place = jaasValue(s.Key, s.Value)
 		} else if own[keyJAASFile] != "" && (len(file.modules) > 0 || file.err != nil || general.text == "") {
 			place = file
@@ -168,7 +168,7 @@ func (r loginReader) readOptions(m sasl.LoginModule) {
 	for _, name := range slices.Sorted(maps.Keys(m.Options)) {
 		value := m.Options[name]
 		user, isUser := strings.CutPrefix(name, userOption)
-		_, isKey := metadata.LookupBrokerKey(name)
+		_, isKey := settings.LookupBrokerKey(name)
 		switch {
 		case harmlessOption.MatchString(name):
 		case isUser && m.Class == scramModule:

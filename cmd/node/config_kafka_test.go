@@ -4,16 +4,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
 // Some tools write a file that sets every key of Kafka to its default value.
 func TestLoadConfigAcceptsEveryKafkaKeyWithItsDefault(t *testing.T) {
-	table, err := os.ReadFile("../../cluster/metadata/kafka_keys.tsv")
+	table, err := os.ReadFile("../../cluster/settings/kafka_keys.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,30 +52,40 @@ func TestLoadConfigAcceptsBadValueOfKeyWithoutEffect(t *testing.T) {
 	}
 }
 
-// Each broker key with HasEffect must occur in the code. The only exceptions are broker keys that set the default of a
-// topic key, because the code asks for the topic key instead. TestEveryKeyWithAnEffectChangesTheTopicConfig of package
-// metadata covers them.
+// Each broker key with HasEffect must occur in the code, as a text or as a constant of package settings. The only exceptions
+// are broker keys that set the default of a topic key, because the code asks for the topic key instead.
+// TestEveryKeyWithAnEffectChangesTheTopicConfig of package metadata covers them.
 func TestCodeReadsEveryEffectiveBrokerKey(t *testing.T) {
-	var code strings.Builder
+	var code, tables strings.Builder
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "_keys.go") {
+		if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || entry.Name() == "deprecated.go" {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		code.Write(text)
+		if strings.HasSuffix(path, "_keys.go") {
+			tables.Write(text)
+		} else {
+			code.Write(text)
+		}
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	inherited := make(map[string]bool)
-	for _, k := range metadata.TopicKeys() {
-		for _, s := range k.Synonyms {
-			inherited[s.Name] = k.Effect == metadata.HasEffect
+	byConstant := make(map[string]bool)
+	for _, constant := range regexp.MustCompile(`\b(Key\w+) += "(.+?)"`).FindAllStringSubmatch(tables.String(), -1) {
+		if regexp.MustCompile(`settings\.` + constant[1] + `\b`).MatchString(code.String()) {
+			byConstant[constant[2]] = true
 		}
 	}
-	for _, k := range metadata.BrokerKeys() {
-		if k.Effect == metadata.HasEffect && !inherited[k.Name] && !strings.Contains(code.String(), `"`+k.Name+`"`) {
+	inherited := make(map[string]bool)
+	for _, k := range settings.TopicKeys() {
+		for _, s := range k.Synonyms {
+			inherited[s.Name] = k.Effect == settings.HasEffect
+		}
+	}
+	for _, k := range settings.BrokerKeys() {
+		if k.Effect == settings.HasEffect && !inherited[k.Name] && !byConstant[k.Name] && !strings.Contains(code.String(), `"`+k.Name+`"`) {
 			t.Errorf("broker key %s has HasEffect, but no code reads it; want NoEffect, or code that reads the key", k.Name)
 		}
 	}

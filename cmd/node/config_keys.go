@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
 )
@@ -25,7 +25,7 @@ var foreignFamilies = []string{
 
 // isOfFamily reports whether a broker accepts a key even if DescribeConfigs does not know it.
 func isOfFamily(key string) bool {
-	_, ignored := metadata.IgnoredBrokerKey(key)
+	_, ignored := settings.IgnoredBrokerKey(key)
 	return ignored || hasPrefixIn(key, foreignFamilies)
 }
 
@@ -45,11 +45,11 @@ const (
 // checkKey returns what the broker does with a key, and the value in the form that the broker keeps.
 // An invalid value is an error. So is an unknown key, unless it belongs to a family of keys that the broker drops.
 func checkKey(key, value string) (keyUse, string, error) {
-	known, ok := metadata.LookupBrokerKey(key)
+	known, ok := settings.LookupBrokerKey(key)
 	if !ok && isOfFamily(key) {
 		return keyDropped, "", nil
 	}
-	if !ok && metadata.NearestBrokerKey(key) == "" {
+	if !ok && settings.NearestBrokerKey(key) == "" {
 		if !looksLikeKey(key, value) {
 			return 0, "", errors.New("this is no setting: write key=value, and a backslash at the end of each line whose value continues on the next one")
 		}
@@ -68,13 +68,13 @@ func checkKey(key, value string) (keyUse, string, error) {
 	if ok {
 		value = known.Canonical(value)
 	}
-	if err := metadata.ValidateBrokerConfig(key, value); err != nil {
+	if err := settings.ValidateBrokerConfig(key, value); err != nil {
 		return 0, "", errors.New(wire.Sentence(err)) // leaves out Kafka's error code, because it does not help an operator
 	}
 	switch {
-	case known.Effect != metadata.NoEffect && known.Sensitive && value != "":
+	case known.Effect != settings.NoEffect && known.Sensitive && value != "":
 		value = "hidden" // the real value is not needed here: reader.readListeners takes it from the settings
-	case known.Effect != metadata.NoEffect:
+	case known.Effect != settings.NoEffect:
 	case known.Sensitive:
 		return keyDropped, "", nil // a password without effect is not kept
 	default:
@@ -83,16 +83,16 @@ func checkKey(key, value string) (keyUse, string, error) {
 	return keyInForce, value, nil
 }
 
-// dropInvalidLenient returns the settings without the invalid values of metadata.LenientKeys, and an objection to each such value.
-func dropInvalidLenient(settings map[string]Setting) (kept map[string]Setting, objections []Objection) {
-	kept = maps.Clone(settings)
-	for _, key := range metadata.LenientKeys() {
-		setting, given := settings[key]
+// dropInvalidLenient returns the settings without the invalid values of settings.LenientKeys, and an objection to each such value.
+func dropInvalidLenient(given map[string]Setting) (kept map[string]Setting, objections []Objection) {
+	kept = maps.Clone(given)
+	for _, key := range settings.LenientKeys() {
+		setting, set := given[key]
 		_, value, err := checkKey(key, setting.Value)
-		if !given || err != nil {
+		if !set || err != nil {
 			continue // Config.apply returns the error
 		}
-		known, _ := metadata.LookupBrokerKey(key)
+		known, _ := settings.LookupBrokerKey(key)
 		if err := known.Validate(value); err != nil {
 			delete(kept, key)
 			objections = append(objections, Objection{Key: key, Problem: wire.Sentence(err), Remedy: "correct the value; until then, the default applies"})

@@ -17,7 +17,7 @@ type ownKey struct {
 	set func(c *Config, value string, r reader) error
 }
 
-// ownKeys has the keys by name. All other broker keys are in the tables of package metadata.
+// ownKeys has the keys by name. All other broker keys are in the tables of package settings.
 var ownKeys = map[string]ownKey{
 	KeyCluster: {
 		doc:       "The address that the broker listens on for other brokers, as host:port, with TCP and UDP.",

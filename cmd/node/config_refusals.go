@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 )
 
 // A setting has Kafka's effect, or is harmless without it, or gets a warning or a refusal. This file finds the settings of the
-// third kind. The decisions for Kafka's keys are in a table of package metadata. No objection contains a value that may
+// third kind. The decisions for Kafka's keys are in a table of package settings. No objection contains a value that may
 // be a secret.
 
 // strictFamilies are the prefixes under which a new broker refuses an unknown key. With a spelling mistake there, the broker
@@ -29,9 +29,9 @@ const (
 )
 
 // objectToKeys adds the objections to settings that the broker accepts, but does not act on.
-func (c *Config) objectToKeys(settings map[string]Setting, names listenerNames) {
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		value := settings[key].Value
+func (c *Config) objectToKeys(given map[string]Setting, names listenerNames) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
+		value := given[key].Value
 		if _, isOwn := ownKeys[key]; isOwn || value == "" {
 			continue
 		}
@@ -47,13 +47,13 @@ func (c *Config) objectToKeys(settings map[string]Setting, names listenerNames) 
 // objectToKey returns the objection to one setting, if there is one. The parameter "general" is the key without the prefix for
 // a listener.
 func objectToKey(key, general, value string) []Objection {
-	if row, ignored := metadata.IgnoredBrokerKey(general); ignored {
+	if row, ignored := settings.IgnoredBrokerKey(general); ignored {
 		if row.ObjectsTo(value) {
 			return []Objection{{Key: key, Problem: row.Reason, Remedy: row.Remedy, Refusal: !row.Tolerated}}
 		}
 		return nil
 	}
-	if key == KeyAuthorizer && !metadata.IsKafkaAuthorizer(value) {
+	if key == KeyAuthorizer && !settings.IsKafkaAuthorizer(value) {
 		return []Objection{{
 			Key: key, Problem: "Troupe cannot run Java classes, and only ACLs decide what a client may do",
 			Remedy: "set it to " + StandardAuthorizer + ", and express the rules of the class as ACLs", Refusal: true,
@@ -63,7 +63,7 @@ func objectToKey(key, general, value string) []Objection {
 		return nil
 	}
 	o := Objection{Key: key, Problem: "this is no key of Kafka or Troupe, so it has no effect", Remedy: "remove it", Refusal: hasPrefixIn(key, strictFamilies)}
-	if nearest := metadata.NearestBrokerKey(general); nearest != "" {
+	if nearest := settings.NearestBrokerKey(general); nearest != "" {
 		o.Remedy = "did you mean " + strings.TrimSuffix(key, general) + nearest + "?"
 	}
 	return []Objection{o}
@@ -76,7 +76,7 @@ func (c *Config) objectToOverride(key, value string, names listenerNames) []Obje
 	switch {
 	case general == "":
 		return objectToKey(key, o.key, value)
-	case !metadata.IsListenerKey(general):
+	case !settings.IsListenerKey(general):
 		return objectToKey(key, general, value)
 	case general != o.key && o.key != "gssapi."+general: // a listener cannot enable GSSAPI, so its settings are harmless
 		return []Objection{{
@@ -96,7 +96,7 @@ func (c *Config) objectToOverride(key, value string, names listenerNames) []Obje
 func knownSuffix(text string) string {
 	for strings.Contains(text, ".") {
 		_, text, _ = strings.Cut(text, ".")
-		if _, ignored := metadata.IgnoredBrokerKey(text); ignored || isBrokerKey(text) {
+		if _, ignored := settings.IgnoredBrokerKey(text); ignored || isBrokerKey(text) {
 			return text
 		}
 	}
@@ -104,7 +104,7 @@ func knownSuffix(text string) string {
 }
 
 func isBrokerKey(key string) bool {
-	_, known := metadata.LookupBrokerKey(key)
+	_, known := settings.LookupBrokerKey(key)
 	return known
 }
 
@@ -161,7 +161,7 @@ func ObjectToRunning(entries []wire.ConfigEntry) (objections []Objection) {
 func (c Config) ObjectToClusterValues(entries []wire.ConfigEntry) (objections []Objection) {
 	for _, e := range entries {
 		own, set := c.Static[e.Name]
-		if k, known := metadata.LookupBrokerKey(e.Name); !set || !known || !k.ClusterOnly || e.Value != nil && *e.Value == own {
+		if k, known := settings.LookupBrokerKey(e.Name); !set || !known || !k.ClusterOnly || e.Value != nil && *e.Value == own {
 			continue
 		}
 		inForce := "no value"

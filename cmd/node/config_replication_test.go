@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
 func TestLoadConfigObjectsToSettingsOfReplication(t *testing.T) {
@@ -36,7 +36,7 @@ func TestLoadConfigObjectsToSettingsOfReplication(t *testing.T) {
 }
 
 func TestInvalidValueOfLenientKeyIsReportedAndNotUsed(t *testing.T) {
-	for _, key := range metadata.LenientKeys() {
+	for _, key := range settings.LenientKeys() {
 		config, err := loadFlags(key + "=text")
 		if value, kept := config.Static[key]; err != nil || kept {
 			t.Errorf("LoadConfig with %s=text has the value %q and the error %v, want neither", key, value, err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage"
 )
 
@@ -14,7 +15,7 @@ func (n *Node) onConfigChange(image *metadata.Local) {
 	now := Config{Data: n.cfg.Data, Static: maps.Clone(n.cfg.Static)}
 	for _, key := range []string{
 		"log.cleaner.backoff.ms", "log.cleaner.dedupe.buffer.size", "log.cleaner.io.max.bytes.per.second",
-		keyMaxConnections, keyPerIP, keyPerIPOverrides, keyCreationRate,
+		settings.KeyMaxConnections, settings.KeyPerIP, settings.KeyPerIPOverrides, settings.KeyCreationRate,
 	} {
 		now.Static[key], _ = image.Value(key)
 	}
@@ -22,7 +23,7 @@ func (n *Node) onConfigChange(image *metadata.Local) {
 		dir.SetCleaning(now.cleaning(n.opts.Memory))
 	}
 	n.limitClients(now)
-	n.clientLimit.Store(int64(shareDescriptors(n.opts.Files, len(now.Data), int(now.number(keyMaxConnections)), n.opts.Memory).clients))
+	n.clientLimit.Store(int64(shareDescriptors(n.opts.Files, len(now.Data), int(now.number(settings.KeyMaxConnections)), n.opts.Memory).clients))
 }
 
 // maxClients returns how many connections of clients may be open at present.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/console"
@@ -88,24 +88,24 @@ func (s *SASL) object(o Objection) {
 }
 
 // limit reads the limits that are set for one listener.
-func (l *Listener) limit(settings map[string]Setting) {
-	for key, s := range settings {
+func (l *Listener) limit(given map[string]Setting) {
+	for key, s := range given {
 		o, ofListener := splitOverride(key)
 		if !ofListener || !strings.EqualFold(o.listener, l.Name) || !o.hasEffect() {
 			continue
 		}
 		switch n := (ownSettings{o.key: s.Value}).number(o.key); o.key {
-		case keyMaxConnections:
+		case settings.KeyMaxConnections:
 			l.MaxConnections = int(n)
-		case keyCreationRate:
+		case settings.KeyCreationRate:
 			l.CreationRate = n
 		}
 	}
 }
 
 // secure reads the settings for the encryption and authentication of a listener.
-func (r reader) secure(l *Listener, settings map[string]Setting) error {
-	own := settingsOf(l.Name, "", settings)
+func (r reader) secure(l *Listener, given map[string]Setting) error {
+	own := settingsOf(l.Name, "", given)
 	if l.Protocol == wire.ProtocolSSL || l.Protocol == wire.ProtocolSASLSSL {
 		for _, key := range []string{"ssl.keystore.location", "ssl.truststore.location"} {
 			paths, err := r.paths(own[key])
@@ -122,11 +122,11 @@ func (r reader) secure(l *Listener, settings map[string]Setting) error {
 	}
 	if l.Protocol == wire.ProtocolSASLPlaintext || l.Protocol == wire.ProtocolSASLSSL {
 		var err error
-		l.SASL, err = parseSASL(l, func(mechanism string) ownSettings { return settingsOf(l.Name, mechanism, settings) })
+		l.SASL, err = parseSASL(l, func(mechanism string) ownSettings { return settingsOf(l.Name, mechanism, given) })
 		if err != nil {
 			return err
 		}
-		return r.readJAAS(l, settings)
+		return r.readJAAS(l, given)
 	}
 	return nil
 }
@@ -183,12 +183,12 @@ type ownSettings map[string]string
 
 // settingsOf returns the settings for a SASL mechanism of a listener, or for all its mechanisms if mechanism is "". Settings for one mechanism
 // take precedence over those for the listener, and these over the general settings.
-func settingsOf(listener, mechanism string, settings map[string]Setting) ownSettings {
-	own, ofMechanism := make(ownSettings, len(settings)), make(ownSettings)
-	for key, s := range settings {
+func settingsOf(listener, mechanism string, given map[string]Setting) ownSettings {
+	own, ofMechanism := make(ownSettings, len(given)), make(ownSettings)
+	for key, s := range given {
 		own[key] = s.Value
 	}
-	for key, s := range settings {
+	for key, s := range given {
 		o, ok := splitOverride(key)
 		switch {
 		case !ok || !strings.EqualFold(o.listener, listener) || !o.hasEffect():
@@ -207,7 +207,7 @@ func (o ownSettings) number(key string) int64 {
 	text, set := o[key]
 	if _, value, err := checkKey(key, text); set && err == nil {
 		text = value
-	} else if known, ok := metadata.LookupBrokerKey(key); ok {
+	} else if known, ok := settings.LookupBrokerKey(key); ok {
 		text = known.Default
 	}
 	n, _ := strconv.ParseInt(text, 10, 64)
@@ -215,18 +215,18 @@ func (o ownSettings) number(key string) int64 {
 }
 
 // checkSecurity checks the security settings against the listeners, and adds those without effect to c.Ignored.
-func (c *Config) checkSecurity(settings map[string]Setting, r reader) error {
+func (c *Config) checkSecurity(given map[string]Setting, r reader) error {
 	secured := c.Listeners
 	if admin := c.AdminSecurity.TLS; admin != nil {
 		secured = append(slices.Clone(secured), Listener{Name: console.Listener, TLS: admin})
 	}
 	for _, l := range c.Listeners {
 		if l.SASL != nil {
-			c.Objections = slices.Concat(c.Objections, l.SASL.objections, inheritedClientAuth(&l, settings))
+			c.Objections = slices.Concat(c.Objections, l.SASL.objections, inheritedClientAuth(&l, given))
 		}
 	}
-	c.Ignored = append(c.Ignored, unusedByListeners(settings, secured)...)
-	return r.checkClientAuth(settings, secured)
+	c.Ignored = append(c.Ignored, unusedByListeners(given, secured)...)
+	return r.checkClientAuth(given, secured)
 }
 
 const keyClientAuth = "ssl.client.auth"
@@ -234,8 +234,8 @@ const keyClientAuth = "ssl.client.auth"
 // inheritedClientAuth returns an objection if a listener with SASL asks for certificates only because of the general key.
 //
 // Kafka: ssl.client.auth applies to a listener with SASL_SSL only with the prefix of this listener.
-func inheritedClientAuth(l *Listener, settings map[string]Setting) []Objection {
-	if _, own := findOverride(settings, override{listener: l.Name, key: keyClientAuth}); own || l.TLS == nil || l.TLS.ClientAuth == tls.NoClientCert {
+func inheritedClientAuth(l *Listener, given map[string]Setting) []Objection {
+	if _, own := findOverride(given, override{listener: l.Name, key: keyClientAuth}); own || l.TLS == nil || l.TLS.ClientAuth == tls.NoClientCert {
 		return nil
 	}
 	effect, value := "refuses clients that have only a password or a token", "required"
@@ -251,10 +251,10 @@ func inheritedClientAuth(l *Listener, settings map[string]Setting) []Objection {
 }
 
 // findOverride returns the setting for exactly this listener and mechanism.
-func findOverride(settings map[string]Setting, want override) (Setting, bool) {
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
+func findOverride(given map[string]Setting, want override) (Setting, bool) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		if o, ok := splitOverride(key); ok && strings.EqualFold(o.listener, want.listener) && o.mechanism == want.mechanism && o.key == want.key {
-			return Setting{Key: key, Value: settings[key].Value, Origin: settings[key].Origin}, true
+			return Setting{Key: key, Value: given[key].Value, Origin: given[key].Origin}, true
 		}
 	}
 	return Setting{}, false
@@ -265,7 +265,7 @@ func findOverride(settings map[string]Setting, want override) (Setting, bool) {
 //
 // Several brokers can share one configuration, so a key may name a listener of another broker. The name of such a listener must be in
 // listener.security.protocol.map or controller.listener.names.
-func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listener) error {
+func (r reader) checkClientAuth(given map[string]Setting, listeners []Listener) error {
 	var right []string // the keys of the listeners with TLS
 	exists := map[string]bool{}
 	for _, l := range listeners {
@@ -278,7 +278,7 @@ func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listene
 		return nil
 	}
 	var problems []error
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
+	for _, key := range slices.Sorted(maps.Keys(given)) {
 		o, ofListener := splitOverride(key)
 		if !ofListener {
 			o.key = key
@@ -287,7 +287,7 @@ func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listene
 		_, mapped := r.names.mapped(name)
 		known := !ofListener || exists[name] || mapped || r.names.isController(name)
 		inForce := known && o.key == keyClientAuth && o.hasEffect()
-		demandsNothing := slices.Contains([]string{"", "none"}, strings.ToLower(settings[key].Value))
+		demandsNothing := slices.Contains([]string{"", "none"}, strings.ToLower(given[key].Value))
 		if !meansClientAuth(o.key) || inForce || demandsNothing {
 			continue
 		}
@@ -299,21 +299,21 @@ func (r reader) checkClientAuth(settings map[string]Setting, listeners []Listene
 			write = overridePrefix + o.listener + "." + keyClientAuth
 		}
 		problems = append(problems, fmt.Errorf("%s: no listener uses %s, so clients would need no certificate: write %s",
-			cmp.Or(settings[key].Origin, key), key, write))
+			cmp.Or(given[key].Origin, key), key, write))
 	}
 	return errors.Join(problems...)
 }
 
 // meansClientAuth reports whether a key is ssl.client.auth, or probably a misspelt form of it.
 func meansClientAuth(key string) bool {
-	_, known := metadata.LookupBrokerKey(key)
-	return key == keyClientAuth || !known && strings.HasPrefix(key, "ssl.") && metadata.NearestBrokerKey(key) == keyClientAuth
+	_, known := settings.LookupBrokerKey(key)
+	return key == keyClientAuth || !known && strings.HasPrefix(key, "ssl.") && settings.NearestBrokerKey(key) == keyClientAuth
 }
 
 // unusedByListeners returns the security keys in the settings that have no effect on any listener of this broker.
-func unusedByListeners(settings map[string]Setting, listeners []Listener) []string {
+func unusedByListeners(given map[string]Setting, listeners []Listener) []string {
 	var unused []string
-	for key := range settings {
+	for key := range given {
 		o, ofListener := splitOverride(key)
 		if !ofListener {
 			o.key = key
@@ -327,9 +327,9 @@ func unusedByListeners(settings map[string]Setting, listeners []Listener) []stri
 			case strings.HasPrefix(o.key, "ssl."):
 				return l.TLS != nil
 			}
-			return l.SASL != nil || o.key == keyMaxConnections || o.key == keyCreationRate
+			return l.SASL != nil || o.key == settings.KeyMaxConnections || o.key == settings.KeyCreationRate
 		}
-		if metadata.IsListenerKey(o.key) && !slices.ContainsFunc(listeners, uses) {
+		if settings.IsListenerKey(o.key) && !slices.ContainsFunc(listeners, uses) {
 			unused = append(unused, key)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -54,7 +55,7 @@ func parseFirstTopic(entry string) (wire.NewTopic, error) {
 	}
 	topic := wire.NewTopic{Name: fields[0], Partitions: int32(partitions), ReplicationFactor: int16(replicas)}
 	if len(fields) == 4 && fields[3] != "" {
-		if err := metadata.ValidateBrokerConfig("log.cleanup.policy", fields[3]); err != nil {
+		if err := settings.ValidateBrokerConfig("log.cleanup.policy", fields[3]); err != nil {
 			return wire.NewTopic{}, err
 		}
 		topic.Configs = []wire.ConfigValue{{Name: "cleanup.policy", Value: &fields[3]}}

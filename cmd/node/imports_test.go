@@ -73,14 +73,15 @@ var mayImport = map[string][]string{
 	"cluster/txn":                     {"wire", "cluster/fields"},
 	"cluster/share":                   {"wire", "cluster/fields"},
 	"cluster/explain":                 {"wire"},
-	"cluster/metadata":                {"wire", "wire/amount", "cluster/access", "cluster/backup", "cluster/balance", "cluster/mirror", "cluster/quota", "cluster/share", "cluster/tier", "cluster/twin"},
+	"cluster/metadata":                {"wire", "cluster/access", "cluster/backup", "cluster/balance", "cluster/mirror", "cluster/quota", "cluster/settings", "cluster/tier", "cluster/twin"},
+	"cluster/settings":                {"wire", "wire/amount", "cluster/backup", "cluster/share"},
 	"cluster/access":                  {"wire"},
 	"cluster/quota":                   {"wire"},
 	"cluster/gossip":                  {"wire"},
 	"cluster/bootstrap":               {"wire"},
 	"cluster/recording":               {"wire"},
 	"cluster/recording/recordingtest": {"cluster/recording"},
-	"cluster/sim":                     {"wire", "cluster/balance", "cluster/replica", "cluster/metadata", "cluster/tier", "cluster/sim/play"},
+	"cluster/sim":                     {"wire", "cluster/balance", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/tier", "cluster/sim/play"},
 	"cluster/sim/groups":              {"wire", "wire/rights/rightstest", "cluster/group", "cluster/sim/play"},
 	"cluster/sim/transactions":        {"wire", "wire/rights/rightstest", "cluster/txn", "cluster/replica", "cluster/group", "cluster/backup", "cluster/sim/play"},
 	"cluster/sim/shares":              {"wire", "cluster/share", "cluster/sim/play"},
@@ -95,22 +96,22 @@ var mayImport = map[string][]string{
 	// actors/share and actors/transaction on actors/coordinator.
 	"actors/planted":     {},
 	"actors/system":      {"wire", "wire/peer", "cluster/metadata", "cluster/recording"},
-	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/mirror", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "actors/planted", "actors/system"},
+	"actors/replica":     {"wire", "wire/record", "wire/peer", "storage", "storage/remote", "cluster/tier", "cluster/mirror", "cluster/recording", "cluster/replica", "cluster/share", "cluster/metadata", "cluster/settings", "actors/planted", "actors/system"},
 	"actors/share":       {"wire", "cluster/recording", "cluster/share", "cluster/metadata", "actors/system", "actors/replica", "actors/coordinator"},
-	"actors/controller":  {"wire", "wire/peer", "storage", "storage/disk", "storage/wal", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system"},
+	"actors/controller":  {"wire", "wire/peer", "storage", "storage/disk", "storage/wal", "cluster/metadata", "cluster/settings", "cluster/recording", "actors/planted", "actors/system"},
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
-	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
+	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "cluster/settings", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
 		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier", "cluster/twin", "actors/twin",
-		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
+		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/mirror": {
-		"wire", "wire/record", "cluster/mirror", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
+		"wire", "wire/record", "cluster/mirror", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
 	},
-	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "actors/system", "actors/controller"},
+	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "cluster/settings", "actors/system", "actors/controller"},
 	"actors/tier": {
 		"cluster/twin", "actors/twin",
-		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "actors/system", "actors/replica", "actors/controller",
+		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/observer": {"wire", "storage", "storage/disk", "cluster/explain", "actors/system", "actors/replica"},
 	"actors/explainer": {
@@ -118,7 +119,7 @@ var mayImport = map[string][]string{
 	},
 	"actors/transaction": {"wire", "cluster/recording", "cluster/txn", "cluster/metadata", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors": {
-		"wire", "wire/peer", "storage", "storage/disk", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
+		"wire", "wire/peer", "storage", "storage/disk", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/settings", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
 	},
 
@@ -129,7 +130,7 @@ var mayImport = map[string][]string{
 	"cmd/logs":       {},
 	"cmd/node": {
 		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/schema", "wire/throttle",
-		"storage", "storage/disk", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
+		"storage", "storage/disk", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/node"},
 	"cmd/troupe": {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/kafka"
 )
@@ -43,7 +43,7 @@ func (n *Node) kafkaConfig() (kafka.Config, error) {
 func (c Config) number(key string) int64 {
 	text, set := c.Static[key]
 	if !set {
-		if k, known := metadata.LookupBrokerKey(key); known {
+		if k, known := settings.LookupBrokerKey(key); known {
 			text = k.Default
 		}
 	}
@@ -58,14 +58,14 @@ func (c Config) millis(key string) time.Duration {
 
 // readsFromRack reports whether replica.selector.class lets a consumer read from a follower in its rack.
 func (c Config) readsFromRack() bool {
-	return strings.TrimPrefix(c.Static["replica.selector.class"], metadata.SelectorPackage) == metadata.RackAwareSelector
+	return strings.TrimPrefix(c.Static["replica.selector.class"], settings.SelectorPackage) == settings.RackAwareSelector
 }
 
 // rate returns the value of a key in bytes per second. As in Kafka, the value may have a fraction, which the result
 // leaves out. If the value does not fit into an int64, the result is 0, which means no limit.
 func (c Config) rate(key string) int64 {
 	text, set := c.Static[key]
-	if k, known := metadata.LookupBrokerKey(key); !set && known {
+	if k, known := settings.LookupBrokerKey(key); !set && known {
 		text = k.Default
 	}
 	v, _ := strconv.ParseFloat(text, 64)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 )
@@ -29,7 +30,7 @@ func (b clientBackend) isSelf(r wire.ConfigResource) bool {
 // general keys, because older versions have stored some of them. It also decides about the general keys without effect.
 func isOfListener(c wire.ConfigChange) bool {
 	general := strings.HasPrefix(c.Name, "ssl.") || strings.HasPrefix(c.Name, "sasl.")
-	_, ignored := metadata.IgnoredBrokerKey(c.Name)
+	_, ignored := settings.IgnoredBrokerKey(c.Name)
 	return strings.HasPrefix(c.Name, overridePrefix) || general && !ignored && c.Op != wire.OpDelete
 }
 
@@ -236,7 +237,7 @@ func describeStores(entries []wire.ConfigEntry, changed []changedStore) []wire.C
 	}
 	for _, s := range changed {
 		for key, value := range s.Settings {
-			general, known := metadata.LookupBrokerKey(key)
+			general, known := settings.LookupBrokerKey(key)
 			if !known {
 				continue
 			}

@@ -51,6 +51,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/controller"
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -196,7 +197,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n.files = shareDescriptors(n.opts.Files, len(cfg.Data), int(cfg.number(keyMaxConnections)), n.opts.Memory)
+	n.files = shareDescriptors(n.opts.Files, len(cfg.Data), int(cfg.number(settings.KeyMaxConnections)), n.opts.Memory)
 	n.memory = wire.NewMemory(clientMemory(n.opts.Memory))
 	n.usage = n.newUsage()
 	n.clientLimit.Store(int64(n.files.clients))
@@ -351,7 +352,7 @@ func (n *Node) serveClients(context.Context) error {
 	nativeConfig.Memory, nativeConfig.Usage, nativeConfig.Audit = n.memory, n.usage, kafkaConfig.Audit
 	nativeConfig.Connections, nativeConfig.Activity = &n.connections, &n.activity
 	n.native = native.New(nativeConfig, backend, n.broker.Forwarder(), n.log, nativeMetrics(n.registry), n.opts.Now)
-	if wanted := int(n.cfg.number(keyMaxConnections)); n.files.clients < wanted {
+	if wanted := int(n.cfg.number(settings.KeyMaxConnections)); n.files.clients < wanted {
 		n.log.Info("fewer connections than max.connections are accepted, to keep files and memory for the broker",
 			"max_connections", wanted, "accepted", n.files.clients, "file_limit", n.opts.Files, "memory_limit", n.opts.Memory)
 	}

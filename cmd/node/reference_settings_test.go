@@ -6,16 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire/amount"
 )
 
 func TestSettingsPageMatchesCode(t *testing.T) {
-	brokers, topics, groups := allBrokerKeys(), metadata.TopicKeys(), allGroupKeys()
-	var general, ofListeners []metadata.ConfigKey
+	brokers, topics, groups := allBrokerKeys(), settings.TopicKeys(), settings.GroupKeys()
+	var general, ofListeners []settings.Key
 	for _, k := range brokers {
-		if metadata.IsListenerKey(k.Name) {
+		if settings.IsListenerKey(k.Name) {
 			ofListeners = append(ofListeners, k)
 		} else {
 			general = append(general, k)
@@ -26,41 +25,33 @@ func TestSettingsPageMatchesCode(t *testing.T) {
 		"listeners":          brokerTable(t, ofListeners),
 		"topics":             inheritingTable(t, topics),
 		"groups":             inheritingTable(t, groups),
-		"ignored by brokers": ignoredList(t, func(r *metadata.IgnoredKeys) string { return r.Brokers }),
-		"ignored by topics":  ignoredList(t, func(r *metadata.IgnoredKeys) string { return r.Topics }),
-		"ignored by groups":  ignoredList(t, func(r *metadata.IgnoredKeys) string { return r.Groups }),
+		"ignored by brokers": ignoredList(t, func(r *settings.IgnoredKeys) string { return r.Brokers }),
+		"ignored by topics":  ignoredList(t, func(r *settings.IgnoredKeys) string { return r.Topics }),
+		"ignored by groups":  ignoredList(t, func(r *settings.IgnoredKeys) string { return r.Groups }),
 		"ignored prefixes":   prefixList(),
 	})
 }
 
-// allBrokerKeys returns the broker keys of package metadata and those of this package, sorted by name.
-func allBrokerKeys() []metadata.ConfigKey {
-	keys := make(map[string]metadata.ConfigKey)
-	for _, k := range metadata.BrokerKeys() {
+// allBrokerKeys returns the broker keys of package settings and those of this package, sorted by name.
+func allBrokerKeys() []settings.Key {
+	keys := make(map[string]settings.Key)
+	for _, k := range settings.BrokerKeys() {
 		keys[k.Name] = k
 	}
 	for name, own := range ownKeys {
-		keys[name] = metadata.ConfigKey{Name: name, Doc: own.doc, Default: own.byDefault, Unset: own.byDefault == ""}
+		keys[name] = settings.Key{Name: name, Doc: own.doc, Default: own.byDefault, Unset: own.byDefault == ""}
 	}
-	return slices.SortedFunc(maps.Values(keys), func(a, b metadata.ConfigKey) int { return strings.Compare(a.Name, b.Name) })
-}
-
-func allGroupKeys() (keys []metadata.ConfigKey) {
-	for _, entry := range metadata.NewImage().Local(wire.NoBroker, nil).GroupConfigEntries("any") {
-		k, _ := metadata.LookupGroupKey(entry.Name)
-		keys = append(keys, *k)
-	}
-	return keys
+	return slices.SortedFunc(maps.Values(keys), func(a, b settings.Key) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // brokerTable returns the table of the broker keys that have an effect.
-func brokerTable(t *testing.T, keys []metadata.ConfigKey) string {
+func brokerTable(t *testing.T, keys []settings.Key) string {
 	t.Helper()
-	changes := map[metadata.Update]string{metadata.ReadOnly: "restart", metadata.PerBroker: "live", metadata.ClusterWide: "live, cluster"}
+	changes := map[settings.Update]string{settings.ReadOnly: "restart", settings.PerBroker: "live", settings.ClusterWide: "live, cluster"}
 	var table strings.Builder
 	table.WriteString(tableHead("Key, variable, flag", "Default", "Change", "Meaning"))
 	for _, k := range keys {
-		if k.Effect == metadata.HasEffect {
+		if k.Effect == settings.HasEffect {
 			table.WriteString(tableRow(asCode("<br>", formsOf(t, k.Name)...), defaultOf(k), changes[k.Update], asDescription(t, k.Name, k.Doc)))
 		}
 	}
@@ -84,12 +75,12 @@ func formsOf(t *testing.T, key string) []string {
 }
 
 // inheritingTable returns the table of the keys of topics or groups that have an effect.
-func inheritingTable(t *testing.T, keys []metadata.ConfigKey) string {
+func inheritingTable(t *testing.T, keys []settings.Key) string {
 	t.Helper()
 	var table strings.Builder
 	table.WriteString(tableHead("Key", "Default", "Broker key", "Meaning"))
 	for _, k := range keys {
-		if k.Effect != metadata.HasEffect {
+		if k.Effect != settings.HasEffect {
 			continue
 		}
 		var synonyms []string
@@ -101,7 +92,7 @@ func inheritingTable(t *testing.T, keys []metadata.ConfigKey) string {
 	return table.String()
 }
 
-func defaultOf(k metadata.ConfigKey) string {
+func defaultOf(k settings.Key) string {
 	if k.Unset || k.Default == "" {
 		return ""
 	}
@@ -113,10 +104,10 @@ func defaultOf(k metadata.ConfigKey) string {
 
 // ignoredList returns the keys without effect as a list, with one item for each row of their table. The function
 // "names" selects the keys of brokers, topics or groups.
-func ignoredList(t *testing.T, names func(*metadata.IgnoredKeys) string) string {
+func ignoredList(t *testing.T, names func(*settings.IgnoredKeys) string) string {
 	t.Helper()
 	var list strings.Builder
-	for _, row := range metadata.IgnoredKeyTable() {
+	for _, row := range settings.IgnoredKeyTable() {
 		keys := strings.Fields(names(&row))
 		if len(keys) == 0 {
 			continue

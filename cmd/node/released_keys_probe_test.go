@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
-// This file also compiles in released commits. To record the settings that one of them accepts, copy the file there, and run
+// To record the settings that a release accepts, copy this file into its commit, adapt the names of packages if needed, and run
 //
 //	go test ./cmd/node -run RecordAcceptedSettings -record-settings FILE
 //
@@ -115,12 +115,12 @@ func settingRefusal(code int16, message *string) error {
 
 // settingSamples returns the values to try for each key of Kafka and Troupe: defaults, limits, and some values of each type.
 func settingSamples(t *testing.T) map[string][]string {
-	table, err := os.ReadFile("../../cluster/metadata/kafka_keys.tsv")
+	table, err := os.ReadFile("../../cluster/settings/kafka_keys.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	samples := make(map[string][]string)
-	for _, k := range slices.Concat(metadata.BrokerKeys(), metadata.TopicKeys()) {
+	for _, k := range slices.Concat(settings.BrokerKeys(), settings.TopicKeys()) {
 		samples[k.Name] = append(samples[k.Name], k.Default)
 	}
 	for line := range strings.Lines(string(table)) {

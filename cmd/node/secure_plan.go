@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 )
@@ -148,8 +148,8 @@ func PlanNewBroker(config map[string]string, addresses []string, host string, au
 	var same []Setting
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		o, ofListener := splitOverride(key)
-		security := key == keyProtocols || key == KeyAuthorizer || key == KeyOpenWithoutACL || key == KeySuperUsers || metadata.IsListenerKey(key)
-		if security || ofListener && metadata.IsListenerKey(o.key) {
+		security := key == keyProtocols || key == KeyAuthorizer || key == KeyOpenWithoutACL || key == KeySuperUsers || settings.IsListenerKey(key)
+		if security || ofListener && settings.IsListenerKey(o.key) {
 			same = append(same, Setting{Key: key, Value: config[key]})
 		}
 	}

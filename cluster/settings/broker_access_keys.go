@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"slices"
@@ -14,9 +14,9 @@ func IsKafkaAuthorizer(class string) bool {
 	}, class)
 }
 
-// brokerAccessKeys are the broker keys that decide what clients may do. ValidateAccess checks their values. While
+// brokerAccessKeys are the broker keys that decide what clients may do. metadata.ValidateAccess checks their values. While
 // authorizer.class.name is empty, the other keys have no effect, and the broker accepts every value of them.
-var brokerAccessKeys = []ConfigKey{
+var brokerAccessKeys = []Key{
 	{
 		Name: "authorizer.class.name", Type: wire.TypeString, Default: "",
 		// Kafka: loads any Java class. Troupe runs no Java classes, and accepts only the names of IsKafkaAuthorizer.

@@ -1,10 +1,19 @@
-package metadata
+package settings
 
 import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
 )
+
+// UnknownBrokerKey returns the INVALID_CONFIG for a broker key that does not exist, with the key that the user probably meant.
+func UnknownBrokerKey(key string) error { return unknownKey(scopeBroker, key, NearestBrokerKey(key)) }
+
+// UnknownTopicKey returns the INVALID_CONFIG for a topic key that does not exist, with the key that the user probably meant.
+func UnknownTopicKey(key string) error { return unknownKey(scopeTopic, key, NearestTopicKey(key)) }
+
+// UnknownGroupKey returns the INVALID_CONFIG for a group key that does not exist, with the key that the user probably meant.
+func UnknownGroupKey(key string) error { return unknownKey(scopeGroup, key, nearest(groupKeys, key)) }
 
 // unknownKey returns the error for a key that does not exist. If the parameter "nearest" is not "", the error suggests it as the right key.
 func unknownKey(of, key, nearest string) error {
@@ -34,7 +43,7 @@ func NearestTopicKey(key string) string {
 
 // nearest returns the name with the smallest edit distance to key. It returns "" if that distance is more than half the
 // length of key, or if key has more than 128 bytes.
-func nearest(keys []ConfigKey, key string) string {
+func nearest(keys []Key, key string) string {
 	if len(key) > 128 {
 		return ""
 	}

@@ -1,52 +1,80 @@
-package metadata
+package settings
 
 import "github.com/troupe-mq/troupe/wire"
 
 // The topic keys of tiered storage.
 const (
-	keyTiered          = "remote.storage.enable"
-	keyLocalAge        = "local.retention.ms"
-	keyLocalBytes      = "local.retention.bytes"
-	keyCopyLagAge      = "remote.copy.lag.ms"
-	keyCopyLagBytes    = "remote.copy.lag.bytes"
-	keyCopyDisabled    = "remote.log.copy.disable"
-	keyDeleteOnDisable = "remote.log.delete.on.disable"
+	KeyTiered          = "remote.storage.enable"
+	KeyLocalAge        = "local.retention.ms"
+	KeyLocalBytes      = "local.retention.bytes"
+	KeyCopyLagAge      = "remote.copy.lag.ms"
+	KeyCopyLagBytes    = "remote.copy.lag.bytes"
+	KeyCopyDisabled    = "remote.log.copy.disable"
+	KeyDeleteOnDisable = "remote.log.delete.on.disable"
 )
 
+// The broker keys that say where tiered topics keep their old records.
+const (
+	KeyTierURL         = "remote.storage.url"
+	KeyTierEndpoint    = "remote.storage.s3.endpoint"
+	KeyTierRegion      = "remote.storage.s3.region"
+	KeyTierCredentials = "remote.storage.s3.credentials"
+	KeyTierAccessKeyID = "remote.storage.s3.access.key.id"
+	KeyTierSecretKey   = "remote.storage.s3.secret.access.key"
+	KeyTierToken       = "remote.storage.s3.session.token"
+	KeyTierAddressing  = "remote.storage.s3.addressing"
+	KeyTierKMSKeyID    = "remote.storage.s3.sse.kms.key.id"
+	KeyTierSystem      = "remote.log.storage.system.enable"
+)
+
+// The broker keys that limit the work of tiered storage.
+const (
+	KeyTierInterval    = "remote.log.manager.task.interval.ms"
+	KeyTierListTimeout = "remote.list.offsets.request.timeout.ms"
+	KeyTierCopyRate    = "remote.log.manager.copy.max.bytes.per.second"
+	KeyTierFetchRate   = "remote.log.manager.fetch.max.bytes.per.second"
+	KeyTierCache       = "remote.storage.cache.bytes"
+	KeyTierCopiers     = "remote.log.manager.copier.thread.pool.size"
+	KeyTierReaders     = "remote.log.reader.threads"
+)
+
+// KeyDeleteDelay is the broker key that delays the deletion of objects in the stores.
+const KeyDeleteDelay = "store.delete.delay.ms"
+
 // topicTierKeys are the topic keys of tiered storage.
-var topicTierKeys = []ConfigKey{
+var topicTierKeys = []Key{
 	{
-		Name: keyTiered, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyTiered, Type: wire.TypeBoolean, Default: "false",
 		Doc: "Whether the topic is tiered: its leaders upload the records to remote.storage.url, and the disks keep only " +
 			"the newest ones. retention.ms and retention.bytes then cover both tiers. A compacted topic cannot be tiered.",
 	},
 	{
-		Name: keyLocalAge, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + keyLocalAge),
+		Name: KeyLocalAge, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalAge),
 		Doc: "How long a tiered topic keeps records on disk, in milliseconds; -1 for ever, -2 as long as retention.ms. " +
 			"It removes only records that are uploaded.",
 	},
 	{
-		Name: keyLocalBytes, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + keyLocalBytes),
+		Name: KeyLocalBytes, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalBytes),
 		Doc: "How many bytes a partition of a tiered topic keeps on disk; -1 for no limit, -2 as many as retention.bytes. " +
 			"It removes only records that are uploaded.",
 	},
 	{
-		Name: keyCopyLagAge, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log." + keyCopyLagAge),
+		Name: KeyCopyLagAge, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log." + KeyCopyLagAge),
 		Doc: "The age at which a segment is uploaded, in milliseconds, unless remote.copy.lag.bytes is reached first; " +
 			"0 for no delay, -1 for the value of local.retention.ms.",
 	},
 	{
-		Name: keyCopyLagBytes, Type: wire.TypeLong, Default: "-1", Synonyms: synonym("log." + keyCopyLagBytes),
+		Name: KeyCopyLagBytes, Type: wire.TypeLong, Default: "-1", Synonyms: synonym("log." + KeyCopyLagBytes),
 		Doc: "How many bytes must follow a segment before it is uploaded, unless remote.copy.lag.ms is reached first; " +
 			"0 for no delay, -1 for the value of local.retention.bytes.",
 	},
 	{
-		Name: keyCopyDisabled, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyCopyDisabled, Type: wire.TypeBoolean, Default: "false",
 		Doc: "Whether the uploads of a tiered topic are stopped. Consumers can still read the uploaded records. " +
 			"The local retention must then equal the total retention, or be -2.",
 	},
 	{
-		Name: keyDeleteOnDisable, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyDeleteOnDisable, Type: wire.TypeBoolean, Default: "false",
 		Doc: "Must be true to turn remote.storage.enable off. That deletes the topic's objects, and so all records that are " +
 			"no longer on disk.",
 	},
@@ -55,7 +83,7 @@ var topicTierKeys = []ConfigKey{
 // brokerTierKeys are the broker keys of tiered storage. As with backups, a client cannot change the place.
 //
 // Kafka: leaves the store to a plugin, and has no broker keys that begin with remote.storage.
-var brokerTierKeys = []ConfigKey{
+var brokerTierKeys = []Key{
 	{
 		Name: KeyTierURL, Type: wire.TypeString, Unset: true,
 		Doc: "Where tiered topics keep their old records: file:///DIRECTORY, which all brokers must share, or " +
@@ -91,11 +119,11 @@ var brokerTierKeys = []ConfigKey{
 	addressingKey(KeyTierAddressing),
 	encryptionKey(KeyTierKMSKeyID),
 	{
-		Name: keyTierCache, Type: wire.TypeLong, Default: "268435456", validate: atLeast(16 << 20), Update: PerBroker,
+		Name: KeyTierCache, Type: wire.TypeLong, Default: "268435456", validate: atLeast(16 << 20), Update: PerBroker,
 		Doc: "How much memory a broker uses for downloaded records of tiered topics, in bytes.",
 	},
 	{
-		Name: keyTierInterval, Type: wire.TypeLong, Default: "30000",
+		Name: KeyTierInterval, Type: wire.TypeLong, Default: "30000",
 		Doc: "How often a leader checks a tiered partition for records to upload and objects to delete, in milliseconds. " +
 			"A partition that grows quickly is checked more often.",
 	},
@@ -106,39 +134,39 @@ var brokerTierKeys = []ConfigKey{
 			"backup.retention.ms. Below 10000, a copy may delete objects that the original needs.",
 	},
 	{
-		Name: keyTierListTimeout, Type: wire.TypeLong, Default: "30000", Update: PerBroker,
+		Name: KeyTierListTimeout, Type: wire.TypeLong, Default: "30000", Update: PerBroker,
 		Doc: "How long a search for an offset in the uploaded records can take, in milliseconds.",
 	},
 	{
-		Name: keyTierCopyRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
+		Name: KeyTierCopyRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		Doc: "The largest number of bytes per second that a broker uploads for all tiered topics together.",
 	},
 	{
-		Name: keyTierFetchRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
+		Name: KeyTierFetchRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		Doc: "The largest number of bytes per second that a broker downloads for all tiered topics together.",
 	},
 	{
-		Name: keyTierCopiers, Type: wire.TypeInt, Default: "4", Update: PerBroker, // Kafka: 10
+		Name: KeyTierCopiers, Type: wire.TypeInt, Default: "4", Update: PerBroker, // Kafka: 10
 		Doc: "How many objects of tiered topics a broker uploads at the same time. Each takes up to 32 MiB of memory.",
 	},
 	{
-		Name: keyTierReaders, Type: wire.TypeInt, Default: "32", Update: PerBroker, // Kafka: 10
+		Name: KeyTierReaders, Type: wire.TypeInt, Default: "32", Update: PerBroker, // Kafka: 10
 		Doc: "How many downloads for tiered topics a broker runs at the same time.",
 	},
 	{
-		Name: "log." + keyLocalAge, Type: wire.TypeLong, Default: "-2", Update: PerBroker,
+		Name: "log." + KeyLocalAge, Type: wire.TypeLong, Default: "-2", Update: PerBroker,
 		Doc: "The default of local.retention.ms.",
 	},
 	{
-		Name: "log." + keyLocalBytes, Type: wire.TypeLong, Default: "-2", Update: PerBroker,
+		Name: "log." + KeyLocalBytes, Type: wire.TypeLong, Default: "-2", Update: PerBroker,
 		Doc: "The default of local.retention.bytes.",
 	},
 	{
-		Name: "log." + keyCopyLagAge, Type: wire.TypeLong, Default: "0", Update: PerBroker,
+		Name: "log." + KeyCopyLagAge, Type: wire.TypeLong, Default: "0", Update: PerBroker,
 		Doc: "The default of remote.copy.lag.ms.",
 	},
 	{
-		Name: "log." + keyCopyLagBytes, Type: wire.TypeLong, Default: "-1", Update: PerBroker,
+		Name: "log." + KeyCopyLagBytes, Type: wire.TypeLong, Default: "-1", Update: PerBroker,
 		Doc: "The default of remote.copy.lag.bytes.",
 	},
 }

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -14,29 +14,37 @@ import (
 func ValidateTopicConfig(key, value string) error {
 	k, known := LookupTopicKey(key)
 	if !known {
-		return unknownKey("topic", key, NearestTopicKey(key))
+		return UnknownTopicKey(key)
 	}
 	return k.Validate(value)
 }
 
 // LookupTopicKey returns the topic key of that name.
-func LookupTopicKey(name string) (*ConfigKey, bool) { return findKey(topicKeys, name) }
+func LookupTopicKey(name string) (*Key, bool) { return findKey(topicKeys, name) }
 
 // TopicKeys returns all topic keys, sorted by name. The caller must not change them.
-func TopicKeys() []ConfigKey { return topicKeys }
+func TopicKeys() []Key { return topicKeys }
 
+// The topic keys that say how records are checked and kept.
 const (
-	keyDurability       = "durability" // cannot change after the topic is created
-	keyCleanupPolicy    = "cleanup.policy"
-	keyMinCompactionLag = "min.compaction.lag.ms"
-	keyMaxCompactionLag = "max.compaction.lag.ms"
-	keyDeadLetters      = "errors.deadletterqueue.group.enable"
-	keyCheckCompressed  = "message.decompression.check.enable"
+	KeyDurability       = "durability" // cannot change after the topic is created
+	KeyCleanupPolicy    = "cleanup.policy"
+	KeyMinCompactionLag = "min.compaction.lag.ms"
+	KeyMaxCompactionLag = "max.compaction.lag.ms"
+	KeyDeadLetters      = "errors.deadletterqueue.group.enable"
+	KeyCheckCompressed  = "message.decompression.check.enable"
 )
 
+// The topic keys that list the replicas with a limited rate of replication.
 const (
-	policyDelete  = "delete"
-	policyCompact = "compact"
+	KeyLeaderReplicas   = "leader.replication.throttled.replicas"
+	KeyFollowerReplicas = "follower.replication.throttled.replicas"
+)
+
+// The items of KeyCleanupPolicy.
+const (
+	PolicyDelete  = "delete"
+	PolicyCompact = "compact"
 )
 
 const (
@@ -64,9 +72,9 @@ var (
 // topicKeys holds every topic key, sorted by name. A key without a validate function accepts the values that Kafka accepts
 // (kafka_keys.tsv). Keys of Kafka that are not listed here also come from kafka_keys.tsv. The keys without effect
 // get their documentation from ignored_keys.go.
-var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
+var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]Key{
 	{
-		Name: keyCleanupPolicy, Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
+		Name: KeyCleanupPolicy, Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
 		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
 			"exceeded, compact keeps only the last record of each key. Both can be set together. " +
 			"With an empty list, every record is kept.",
@@ -116,7 +124,7 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 			"or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
 	},
 	{
-		Name: keyCheckCompressed, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyCheckCompressed, Type: wire.TypeBoolean, Default: "false",
 		// Kafka: has no such key. Its topics behave as with the value true.
 		Doc: "Whether the broker decompresses every produced batch and validates its records, as Kafka does. " +
 			"This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
@@ -135,7 +143,7 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 			"With false, the partition has no leader until a replica with all committed records is available.",
 	},
 	{
-		Name: keyDurability, Type: wire.TypeString, Default: "fsync", Synonyms: synonym("log.durability"), validate: validateDurability,
+		Name: KeyDurability, Type: wire.TypeString, Default: "fsync", Synonyms: synonym("log.durability"), validate: validateDurability,
 		// Kafka: has no such key. Its topics behave as with durability=replicated.
 		Doc: "When a record is durable. fsync: once it is on the disk of every in-sync replica. " +
 			"replicated: once every in-sync replica has it in memory. The value cannot change after the topic is created.",
@@ -187,11 +195,11 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 			"in milliseconds. Consumers must read it within that time.",
 	},
 	{
-		Name: keyMinCompactionLag, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log.cleaner.min.compaction.lag.ms"),
+		Name: KeyMinCompactionLag, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log.cleaner.min.compaction.lag.ms"),
 		Doc: "The age that a record must have before compaction can remove it, in milliseconds.",
 	},
 	{
-		Name: keyMaxCompactionLag, Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.cleaner.max.compaction.lag.ms"),
+		Name: KeyMaxCompactionLag, Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.cleaner.max.compaction.lag.ms"),
 		Doc: "The age at which a record becomes due for compaction, in milliseconds, " +
 			"even if min.cleanable.dirty.ratio is not reached. " +
 			"A new segment begins at that age at the latest, because compaction skips the newest segment.",
@@ -201,16 +209,16 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]ConfigKey{
 		Doc: "How much of a log must be new since its last compaction before the log is compacted again, as a fraction between 0 and 1.",
 	},
 	{
-		Name: keyDeadLetters, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyDeadLetters, Type: wire.TypeBoolean, Default: "false",
 		Doc: "Whether share groups can copy the records that they could not process to this topic. See errors.deadletterqueue.topic.name.",
 	},
 	{
-		Name: "leader.replication.throttled.replicas", Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
+		Name: KeyLeaderReplicas, Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
 		Doc: "The leaders to which leader.replication.throttled.rate applies: * or a list of partition:broker. " +
 			"For replicas that reassignments are adding, the rate applies even without this list.",
 	},
 	{
-		Name: "follower.replication.throttled.replicas", Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
+		Name: KeyFollowerReplicas, Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
 		Doc: "The followers to which follower.replication.throttled.rate applies: * or a list of partition:broker.",
 	},
 }, topicTierKeys...)))
@@ -219,21 +227,11 @@ var validateDurability = oneOf("fsync", "replicated")
 
 // validateThrottledReplicas accepts * or a list of partition:broker.
 func validateThrottledReplicas(value string) error {
-	for _, item := range splitList(value) {
+	for _, item := range SplitList(value) {
 		partition, broker, _ := strings.Cut(item, ":")
 		if value != "*" && (validateInteger(partition, 32) != nil || validateInteger(broker, 32) != nil) {
 			return errors.New("it must be * or a list of partition:broker, such as 0:1,0:2")
 		}
 	}
 	return nil
-}
-
-// validateCompactionLags refuses a minimum compaction lag above the maximum. It does so only if one of these two keys changes.
-// Earlier versions of Troupe accepted such settings, and a topic that has them must still accept changes of other keys.
-func validateCompactionLags(own []Setting, src sources, changed func(key string) bool) error {
-	least, most := topicValue(keyMinCompactionLag, own, src).number(), topicValue(keyMaxCompactionLag, own, src).number()
-	if least <= most || !changed(keyMinCompactionLag) && !changed(keyMaxCompactionLag) {
-		return nil
-	}
-	return wire.Errorf(wire.InvalidConfig, "%s (%d) must not be more than %s (%d)", keyMinCompactionLag, least, keyMaxCompactionLag, most)
 }

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	_ "embed"
@@ -61,18 +61,18 @@ func parseKafkaKeys(table string) []kafkaKey {
 
 // withKafkaKeys completes the keys of a scope from Kafka's table. A key that exists in Kafka and has no validate function
 // gets Kafka's valid values. A key that only Kafka has is added as a key without effect, unless cmd/node reads it.
-func withKafkaKeys(scope string, keys []ConfigKey) []ConfigKey {
+func withKafkaKeys(scope string, keys []Key) []Key {
 	for _, k := range kafkaKeys {
 		if k.scope != scope {
 			continue
 		}
-		at := slices.IndexFunc(keys, func(own ConfigKey) bool { return own.Name == k.name })
+		at := slices.IndexFunc(keys, func(own Key) bool { return own.Name == k.name })
 		switch doc, ofStart := startKeys[k.name]; {
 		case at >= 0 && keys[at].validate == nil:
 			keys[at].validate = oneOfAlternatives(keys[at].Type, k.valid)
 		case at >= 0:
 		case ofStart:
-			keys = append(keys, ConfigKey{Name: k.name, Type: k.typ, Unset: true, Update: k.update, Doc: doc})
+			keys = append(keys, Key{Name: k.name, Type: k.typ, Unset: true, Update: k.update, Doc: doc})
 		default:
 			keys = append(keys, k.withoutEffect())
 		}
@@ -100,10 +100,10 @@ var startKeys = map[string]string{
 		"Its protocol does not protect the cluster port: cluster.tls.cert does.",
 }
 
-// withoutEffect returns the ConfigKey for a key that Troupe does not act on. Topics and groups show the default of such a
+// withoutEffect returns the Key for a key that Troupe does not act on. Topics and groups show the default of such a
 // key, since tools that copy the configuration of a topic or group expect all of Kafka's keys. Brokers do not show it.
-func (k *kafkaKey) withoutEffect() ConfigKey {
-	return ConfigKey{
+func (k *kafkaKey) withoutEffect() Key {
+	return Key{
 		Name: k.name, Type: k.typ, Default: k.defaultValue, Unset: k.noDefault || k.internal || k.scope == scopeBroker,
 		Effect: NoEffect, Update: k.update, Sensitive: k.typ == wire.TypePassword, validate: oneOfAlternatives(k.typ, k.valid), Doc: docNoEffect,
 	}
@@ -129,7 +129,7 @@ func oneOfAlternatives(t wire.ConfigType, valid string) func(value string) error
 		return check
 	}
 	return func(value string) error {
-		for _, item := range splitList(value) {
+		for _, item := range SplitList(value) {
 			if err := check(item); err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ const (
 // maxSharePause is the longest pause between two deliveries, in milliseconds: 30 days.
 const maxSharePause = 30 * 24 * 3_600_000
 
-var groupShareKeys = []ConfigKey{
+var groupShareKeys = []Key{
 	likeBrokerKey(KeyShareSessionTimeout, "group.share.session.timeout.ms"),
 	{
 		Name: KeyShareHeartbeatInterval, Type: wire.TypeInt, Default: "5000", Synonyms: synonym("group.share.heartbeat.interval.ms"),

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"strings"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestEveryKeyAcceptsItsDefaultAndDocumentsItsEffect(t *testing.T) {
-	for _, keys := range [][]ConfigKey{TopicKeys(), BrokerKeys()} {
+	for _, keys := range [][]Key{TopicKeys(), BrokerKeys()} {
 		for i, k := range keys {
 			if !k.Unset {
 				if err := k.Validate(k.Default); err != nil {
@@ -27,19 +27,6 @@ func TestEveryKeyAcceptsItsDefaultAndDocumentsItsEffect(t *testing.T) {
 					t.Errorf("synonym %s of %s is not a broker key, want one", s.Name, k.Name)
 				}
 			}
-		}
-	}
-}
-
-// A topic without settings takes its values from the broker keys. The documented defaults of the topic keys must be the
-// same values.
-func TestDefaultsOfTopicKeysAgreeWithTheirBrokerKeys(t *testing.T) {
-	for _, k := range TopicKeys() {
-		if k.Unset || k.Effect == NoEffect {
-			continue
-		}
-		if v, _ := k.inForce(nil, sources{}); v.text() != k.Default {
-			t.Errorf("default of topic key %s = %s, but broker key %s gives %s; want the same", k.Name, k.Default, v.name, v.text())
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"math"
@@ -11,9 +11,9 @@ import (
 )
 
 // troupeKey returns the key of Troupe that has the scope and the name of a key of Kafka.
-func troupeKey(t *testing.T, k *kafkaKey) *ConfigKey {
+func troupeKey(t *testing.T, k *kafkaKey) *Key {
 	t.Helper()
-	lookup := map[string]func(string) (*ConfigKey, bool){scopeTopic: LookupTopicKey, scopeBroker: LookupBrokerKey, scopeGroup: LookupGroupKey}[k.scope]
+	lookup := map[string]func(string) (*Key, bool){scopeTopic: LookupTopicKey, scopeBroker: LookupBrokerKey, scopeGroup: LookupGroupKey}[k.scope]
 	own, known := lookup(k.name)
 	if !known {
 		t.Fatalf("Kafka's %s key %s does not exist in Troupe, want it to exist", k.scope, k.name)
@@ -93,10 +93,10 @@ func TestDynamicKeysOfKafkaCanChangeWhileABrokerRuns(t *testing.T) {
 		if k.name == "config.providers" { // Kafka: also resolves references in values that clients send. Troupe does so only at the start
 			continue
 		}
-		if slices.ContainsFunc(brokerListenerKeys, func(own ConfigKey) bool { return own.Name == k.name && own.Update == ReadOnly }) {
+		if slices.ContainsFunc(brokerListenerKeys, func(own Key) bool { return own.Name == k.name && own.Update == ReadOnly }) {
 			continue // Kafka: the security settings of listeners can change while a broker runs. In Troupe, these keys are read-only
 		}
-		if dynamic(true)(own) != nil {
+		if own.Update == ReadOnly {
 			t.Errorf("a change of %s while a broker runs is refused, want it allowed as in Kafka", k.name)
 		}
 	}

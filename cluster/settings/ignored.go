@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -64,7 +64,7 @@ func (r *IgnoredKeys) ObjectsTo(value string) bool {
 	if r.Remedy == "" {
 		return false
 	}
-	return slices.ContainsFunc(splitList(strings.Trim(value, `"'`)), func(item string) bool { // docker run --env-file keeps the quotes
+	return slices.ContainsFunc(SplitList(strings.Trim(value, `"'`)), func(item string) bool { // docker run --env-file keeps the quotes
 		return !slices.ContainsFunc(r.Harmless, func(harmless string) bool { return isLike(strings.ToLower(harmless), strings.ToLower(item)) })
 	})
 }
@@ -122,7 +122,7 @@ func isLike(pattern, text string) bool {
 
 // applyDecision gives a key without effect the documentation and the refusals of its row. A broker checks its own
 // configuration separately, so the refusals here apply to changes by clients. Records of the metadata log are never validated.
-func (k *ConfigKey) applyDecision(scope string) {
+func (k *Key) applyDecision(scope string) {
 	row, found := findIgnored(scope, k.Name)
 	if !found {
 		return

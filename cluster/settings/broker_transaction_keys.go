@@ -1,9 +1,9 @@
-package metadata
+package settings
 
 import "github.com/troupe-mq/troupe/wire"
 
 // brokerTransactionKeys are the broker keys that concern transactions.
-var brokerTransactionKeys = []ConfigKey{
+var brokerTransactionKeys = []Key{
 	{
 		Name: "transaction.max.timeout.ms", Type: wire.TypeInt, Default: "900000", validate: atLeast(1), Update: PerBroker,
 		Doc: "The longest transaction timeout that a producer can ask for, in milliseconds.",

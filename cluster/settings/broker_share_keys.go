@@ -1,9 +1,15 @@
-package metadata
+package settings
 
 import "github.com/troupe-mq/troupe/wire"
 
+// The broker keys of topics for dead letters.
+const (
+	KeyCreateDeadLetterTopics = "errors.deadletterqueue.auto.create.topics.enable"
+	KeyDeadLetterPrefix       = "errors.deadletterqueue.topic.name.prefix"
+)
+
 // brokerShareKeys are the broker keys that concern share groups (KIP-932).
-var brokerShareKeys = []ConfigKey{
+var brokerShareKeys = []Key{
 	{
 		Name: "group.share.session.timeout.ms", Type: wire.TypeInt, Default: "45000", Update: PerBroker,
 		Doc: "How long a member of a share group can be without a heartbeat before it is fenced, in milliseconds.",
@@ -33,11 +39,11 @@ var brokerShareKeys = []ConfigKey{
 		Doc: "The largest number of share consumers that can read from a broker at the same time.",
 	},
 	{
-		Name: keyCreateDeadLetterTopics, Type: wire.TypeBoolean, Default: "false", Update: PerBroker,
+		Name: KeyCreateDeadLetterTopics, Type: wire.TypeBoolean, Default: "false", Update: PerBroker,
 		Doc: "Whether brokers create the dead letter topic of a share group if it does not exist.",
 	},
 	{
-		Name: keyDeadLetterPrefix, Type: wire.TypeString, Default: "dlq.", Update: PerBroker,
+		Name: KeyDeadLetterPrefix, Type: wire.TypeString, Default: "dlq.", Update: PerBroker,
 		Doc: "How the names of dead letter topics must begin. If the key is empty, every name is allowed.",
 	},
 	groupLimit("group.share.min.session.timeout.ms", "45000", "The shortest share.session.timeout.ms that can be set for a group."),

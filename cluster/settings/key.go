@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -11,9 +11,9 @@ import (
 	"github.com/troupe-mq/troupe/wire/amount"
 )
 
-// ConfigKey is a configuration key of topics (topic_keys.go), of brokers (broker_keys.go) or of groups
+// Key is a configuration key of topics (topic_keys.go), of brokers (broker_keys.go) or of groups
 // (group_keys.go). Where Kafka has the same setting, the key has Kafka's name.
-type ConfigKey struct {
+type Key struct {
 	Name      string
 	Type      wire.ConfigType
 	Default   string
@@ -63,13 +63,13 @@ const (
 )
 
 // sortedByName sorts a table of keys by name, because findKey needs them in this order.
-func sortedByName(keys []ConfigKey) []ConfigKey {
-	slices.SortFunc(keys, func(a, b ConfigKey) int { return strings.Compare(a.Name, b.Name) })
+func sortedByName(keys []Key) []Key {
+	slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.Name, b.Name) })
 	return keys
 }
 
-func findKey(keys []ConfigKey, name string) (*ConfigKey, bool) {
-	i, found := slices.BinarySearchFunc(keys, name, func(k ConfigKey, name string) int {
+func findKey(keys []Key, name string) (*Key, bool) {
+	i, found := slices.BinarySearchFunc(keys, name, func(k Key, name string) int {
 		return strings.Compare(k.Name, name)
 	})
 	if !found {
@@ -78,8 +78,13 @@ func findKey(keys []ConfigKey, name string) (*ConfigKey, bool) {
 	return &keys[i], true
 }
 
+// hasKey reports whether a table has a key. The table need not be sorted.
+func hasKey(keys []Key, name string) bool {
+	return slices.ContainsFunc(keys, func(k Key) bool { return k.Name == name })
+}
+
 // Canonical returns a value in the form that is stored and shown, without the spaces that Kafka ignores.
-func (k *ConfigKey) Canonical(value string) string {
+func (k *Key) Canonical(value string) string {
 	value = strings.TrimSpace(value)
 	switch k.Type {
 	case wire.TypeBoolean:
@@ -89,7 +94,7 @@ func (k *ConfigKey) Canonical(value string) string {
 			return strconv.FormatInt(n, 10)
 		}
 	case wire.TypeList:
-		return strings.Join(splitList(value), ",")
+		return strings.Join(SplitList(value), ",")
 	default: // text
 	}
 	return value
@@ -99,7 +104,7 @@ func (k *ConfigKey) Canonical(value string) string {
 const maxConfigValue = 32 << 10
 
 // Validate checks a canonical value: first its type, then the rule of the key. The error is an INVALID_CONFIG.
-func (k *ConfigKey) Validate(value string) error {
+func (k *Key) Validate(value string) error {
 	if len(value) > maxConfigValue {
 		return wire.Errorf(wire.InvalidConfig, "invalid value for configuration %s: it has %d bytes, but at most %d are allowed",
 			k.Name, len(value), maxConfigValue)
@@ -124,7 +129,7 @@ func (k *ConfigKey) Validate(value string) error {
 func validateType(t wire.ConfigType, value string) error {
 	switch t {
 	case wire.TypeBoolean:
-		if _, ok := parseBool(value); !ok {
+		if _, ok := ParseBool(value); !ok {
 			return errors.New("expected true or false")
 		}
 	case wire.TypeShort:
@@ -153,7 +158,7 @@ func validateInteger(value string, bits int) error {
 	return nil
 }
 
-// atLeast, between and oneOf return functions for the field ConfigKey.validate. Validate checks the type of a value before
+// atLeast, between and oneOf return functions for the field Key.validate. Validate checks the type of a value before
 // it calls such a function.
 
 func atLeast(low int64) func(string) error {
@@ -183,8 +188,8 @@ func oneOf(values ...string) func(string) error {
 	}
 }
 
-// parseBool accepts true and false in upper or lower case, as Kafka does.
-func parseBool(value string) (v, ok bool) {
+// ParseBool accepts true and false in upper or lower case, as Kafka does.
+func ParseBool(value string) (v, ok bool) {
 	switch {
 	case strings.EqualFold(value, "true"):
 		return true, true
@@ -194,8 +199,8 @@ func parseBool(value string) (v, ok bool) {
 	return false, false
 }
 
-// splitList splits the value of a key of TypeList.
-func splitList(value string) []string {
+// SplitList splits the value of a key of TypeList.
+func SplitList(value string) []string {
 	if strings.TrimSpace(value) == "" {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ func ValidateBrokerConfig(key, value string) error {
 	k, known := LookupBrokerKey(key)
 	switch {
 	case !known:
-		return unknownKey("broker", key, NearestBrokerKey(key))
+		return UnknownBrokerKey(key)
 	case k.Effect == NoEffect, slices.Contains(LenientKeys(), key):
 		return nil
 	}
@@ -29,7 +29,7 @@ func ValidateBrokerConfig(key, value string) error {
 // start with any value. An invalid value counts as the default. A broker reports such a value when it starts.
 func LenientKeys() []string {
 	return []string{
-		keyAutoRebalance, keyFollowerRate, keyDirMoveRate, KeyTierSystem, "broker.session.timeout.ms", "sasl.server.max.receive.size",
+		KeyAutoRebalance, KeyFollowerRate, KeyDirMoveRate, KeyTierSystem, "broker.session.timeout.ms", "sasl.server.max.receive.size",
 		"log.local.retention.bytes", "log.local.retention.ms", "log.remote.copy.lag.bytes", "log.remote.copy.lag.ms",
 		"remote.list.offsets.request.timeout.ms", "remote.log.manager.copier.thread.pool.size", "remote.log.manager.task.interval.ms",
 		"remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.fetch.max.bytes.per.second", "remote.log.reader.threads",
@@ -37,10 +37,20 @@ func LenientKeys() []string {
 }
 
 // LookupBrokerKey returns the broker key of that name.
-func LookupBrokerKey(name string) (*ConfigKey, bool) { return findKey(brokerKeys, name) }
+func LookupBrokerKey(name string) (*Key, bool) { return findKey(brokerKeys, name) }
 
 // BrokerKeys returns all broker keys, sorted by name. The caller must not change them.
-func BrokerKeys() []ConfigKey { return brokerKeys }
+func BrokerKeys() []Key { return brokerKeys }
+
+// The broker keys of the controller and of replication.
+const (
+	KeySessionTimeout           = "broker.session.timeout.ms"
+	KeyVoters                   = "metadata.voters"
+	KeyAutoRebalance            = "auto.leader.rebalance.enable"
+	KeyDefaultReplicationFactor = "default.replication.factor"
+	KeyLeaderRate               = "leader.replication.throttled.rate"
+	KeyFollowerRate             = "follower.replication.throttled.rate"
+)
 
 // RackAwareSelector is the replica.selector.class that sends consumers to a replica in their rack.
 const RackAwareSelector = "RackAwareReplicaSelector"
@@ -53,7 +63,7 @@ var selectors = []string{"LeaderSelector", RackAwareSelector, SelectorPackage + 
 // brokerKeys holds every broker key, sorted by name: the keys below, those of other tables such as brokerGroupKeys, and
 // all other keys of Kafka, from kafka_keys.tsv. A key without a validate function accepts the values that Kafka accepts,
 // which are also in kafka_keys.tsv.
-var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append([]ConfigKey{
+var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append([]Key{
 	// Identity and addresses.
 	{
 		Name: "node.id", Type: wire.TypeInt, Default: "-1", validate: atLeast(-1),
@@ -86,19 +96,19 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 
 	// The cluster.
 	{
-		Name: keySessionTimeout, Type: wire.TypeInt, Default: "3000",
+		Name: KeySessionTimeout, Type: wire.TypeInt, Default: "3000",
 		// Kafka: the default is 9000, and the value of the controller applies to all brokers.
 		Doc: "How long this broker can send no heartbeat before the controller fences it, in milliseconds. A value below 1000 counts as 1000. " +
 			"A broker whose process has ended is fenced at once.",
 	},
 	{
-		Name: keyVoters, Type: wire.TypeInt, Unset: true, validate: oneOf("3", "5"), Update: ClusterWide, ClusterOnly: true,
+		Name: KeyVoters, Type: wire.TypeInt, Unset: true, validate: oneOf("3", "5"), Update: ClusterWide, ClusterOnly: true,
 		// Kafka: has no such key; the operator lists the voters.
 		Doc: "How many brokers vote on the metadata, if the cluster has that many: 3 or 5. If it is not set: three, or five from seven brokers on. " +
 			"All brokers share one value, as for min.insync.replicas.",
 	},
 	{
-		Name: keyAutoRebalance, Type: wire.TypeBoolean, Default: "true",
+		Name: KeyAutoRebalance, Type: wire.TypeBoolean, Default: "true",
 		Doc: "Whether the controller makes the preferred replicas leaders again. The value of the broker that is the controller " +
 			"applies, so give all brokers the same value.",
 	},
@@ -109,7 +119,7 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Doc: "The number of partitions of a new topic, if the request does not give one.",
 	},
 	{
-		Name: keyDefaultReplicationFactor, Type: wire.TypeInt, Unset: true, validate: between(1, MaxReplicas),
+		Name: KeyDefaultReplicationFactor, Type: wire.TypeInt, Unset: true, validate: between(1, MaxReplicas),
 		// Kafka: the default is 1, whatever the size of the cluster.
 		Doc: "The replication factor of a new topic, if the request does not give one. If it is not set: three, or the number of brokers if there are fewer.",
 	},
@@ -296,14 +306,14 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Doc: "How long a follower can lag behind before it leaves the ISR, in milliseconds.",
 	},
 	{
-		Name: keyLeaderRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
+		Name: KeyLeaderRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		// Kafka: throttles only the replicas that are listed in a topic's leader.replication.throttled.replicas.
 		Doc: "The largest number of bytes per second that a broker sends, in total, to replicas that are not in sync. It applies to the " +
 			"replicas that reassignments are adding, and to the partitions in leader.replication.throttled.replicas. " +
 			"What producers write meanwhile is sent in addition.",
 	},
 	{
-		Name: keyFollowerRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
+		Name: KeyFollowerRate, Type: wire.TypeLong, Default: maxLong, Update: PerBroker,
 		Doc: "The largest number of bytes per second that a broker receives from all leaders together, for its replicas that are in " +
 			"follower.replication.throttled.replicas and not in sync. What producers write meanwhile is received in addition. " +
 			"The leaders enforce the rate, in equal shares. " +
@@ -350,16 +360,16 @@ var formerKeys = withoutEffect(
 	"zookeeper.connect", "zookeeper.connection.timeout.ms", "zookeeper.session.timeout.ms",
 )
 
-func withoutEffect(names ...string) []ConfigKey {
-	keys := make([]ConfigKey, len(names))
+func withoutEffect(names ...string) []Key {
+	keys := make([]Key, len(names))
 	for i, name := range names {
-		keys[i] = ConfigKey{Name: name, Type: wire.TypeString, Unset: true, Effect: NoEffect, Doc: docNoEffect}
+		keys[i] = Key{Name: name, Type: wire.TypeString, Unset: true, Effect: NoEffect, Doc: docNoEffect}
 	}
 	return keys
 }
 
 // withOwnSynonyms gives each key without synonyms its own name as its only synonym.
-func withOwnSynonyms(keys []ConfigKey) []ConfigKey {
+func withOwnSynonyms(keys []Key) []Key {
 	for i := range keys {
 		if keys[i].Synonyms == nil {
 			keys[i].Synonyms = synonym(keys[i].Name)

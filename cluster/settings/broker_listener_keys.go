@@ -1,8 +1,7 @@
-package metadata
+package settings
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,35 +11,39 @@ import (
 // accepted accepts every value. The broker checks these keys later, together with the other keys of each listener that uses them.
 func accepted(string) error { return nil }
 
-// versionListenerStores is the first metadata version in which the stores of a listener can change at run time. An older broker
-// would ignore the change, and so might trust an authority that an operator has removed.
-const versionListenerStores = 7
-
-// StoresMayChange reports whether brokers may change the stores of their listeners to other ones.
-func (img *Image) StoresMayChange() bool { return img.metadataVersion() >= versionListenerStores }
-
 // IsListenerKey reports whether a broker key can be set for one listener.
 func IsListenerKey(name string) bool {
-	return slices.ContainsFunc(slices.Concat(brokerListenerKeys, limitKeys[:2]), func(k ConfigKey) bool { return k.Name == name })
+	return hasKey(brokerListenerKeys, name) || hasKey(limitKeys[:2], name)
 }
 
+// SecurityKeys returns the broker keys for the encryption and authentication of listeners. The caller must not change them.
+func SecurityKeys() []Key { return brokerListenerKeys }
+
+// The names of the broker keys that limit connections.
+const (
+	KeyMaxConnections = "max.connections"
+	KeyPerIP          = "max.connections.per.ip"
+	KeyPerIPOverrides = "max.connections.per.ip.overrides"
+	KeyCreationRate   = "max.connection.creation.rate"
+)
+
 // limitKeys are the broker keys that limit connections. The first two can also be set for one listener.
-var limitKeys = []ConfigKey{
+var limitKeys = []Key{
 	{
-		Name: "max.connections", Type: wire.TypeInt, Default: "20000", validate: atLeast(1), Update: PerBroker,
+		Name: KeyMaxConnections, Type: wire.TypeInt, Default: "20000", validate: atLeast(1), Update: PerBroker,
 		// Kafka: the default is no limit. Troupe limits the connections by default.
 		Doc: "The largest number of client connections. It can also be set for one listener.",
 	},
 	{
-		Name: "max.connection.creation.rate", Type: wire.TypeInt, Default: "2147483647", validate: atLeast(1), Update: PerBroker,
+		Name: KeyCreationRate, Type: wire.TypeInt, Default: "2147483647", validate: atLeast(1), Update: PerBroker,
 		Doc: "How many clients can connect in a second. Further clients wait. It can also be set for one listener.",
 	},
 	{
-		Name: "max.connections.per.ip", Type: wire.TypeInt, Default: "2147483647", Update: PerBroker,
+		Name: KeyPerIP, Type: wire.TypeInt, Default: "2147483647", Update: PerBroker,
 		Doc: "The largest number of connections from one IP address.",
 	},
 	{
-		Name: "max.connections.per.ip.overrides", Type: wire.TypeString, Default: "", Update: PerBroker,
+		Name: KeyPerIPOverrides, Type: wire.TypeString, Default: "", Update: PerBroker,
 		validate: func(value string) error { _, err := ParseConnectionOverrides(value); return err },
 		Doc:      "Other values of max.connections.per.ip for some hosts, as host:number,host:number.",
 	},
@@ -50,7 +53,7 @@ var limitKeys = []ConfigKey{
 // address.
 func ParseConnectionOverrides(value string) (map[string]int, error) {
 	limits := make(map[string]int)
-	for _, entry := range splitList(value) {
+	for _, entry := range SplitList(value) {
 		colon := strings.LastIndexByte(entry, ':') // the last one, because an IPv6 address has colons too
 		n, err := strconv.ParseUint(entry[colon+1:], 10, 31)
 		if colon < 1 || err != nil {
@@ -66,7 +69,7 @@ func ParseConnectionOverrides(value string) (map[string]int, error) {
 //
 // Kafka: most of these keys can change while the broker runs. In Troupe, only the keys of a listener's stores can, and only
 // with the name of the listener. Each broker keeps these changes itself, so that the metadata log has no passwords.
-var brokerListenerKeys = []ConfigKey{
+var brokerListenerKeys = []Key{
 	{
 		Name: "ssl.keystore.location", Type: wire.TypeString, Unset: true, validate: accepted,
 		Doc: "The file with the private key and the certificates of the broker, " +

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 // Reasons and remedies that several rows share.
 const (

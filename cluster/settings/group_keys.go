@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"slices"
@@ -18,11 +18,14 @@ const (
 )
 
 // LookupGroupKey finds a configuration key of groups by its name. It returns false if there is none.
-func LookupGroupKey(name string) (*ConfigKey, bool) { return findKey(groupKeys, name) }
+func LookupGroupKey(name string) (*Key, bool) { return findKey(groupKeys, name) }
+
+// GroupKeys returns all keys of groups, sorted by name. The caller must not change them.
+func GroupKeys() []Key { return groupKeys }
 
 // groupKeys holds every configuration key of groups, sorted by name. Keys of Kafka that are not listed here come from
 // kafka_keys.tsv.
-var groupKeys = sortedByName(withKafkaKeys(scopeGroup, slices.Concat(groupShareKeys, []ConfigKey{
+var groupKeys = sortedByName(withKafkaKeys(scopeGroup, slices.Concat(groupShareKeys, []Key{
 	{
 		Name: KeyGroupSessionTimeout, Type: wire.TypeInt, Default: "45000", Synonyms: synonym("group.consumer.session.timeout.ms"),
 		Doc: "How long a member can be without a heartbeat before it is fenced, in milliseconds, if the group uses the consumer protocol.",
@@ -48,7 +51,7 @@ var groupKeys = sortedByName(withKafkaKeys(scopeGroup, slices.Concat(groupShareK
 
 // likeBrokerKey returns a configuration key of groups that copies the type, default and documentation of a broker key. The value of the
 // broker key is the default of all groups.
-func likeBrokerKey(name, broker string) ConfigKey {
+func likeBrokerKey(name, broker string) Key {
 	k, _ := findKey(brokerKeys, broker)
-	return ConfigKey{Name: name, Type: k.Type, Default: k.Default, Synonyms: synonym(broker), Doc: k.Doc}
+	return Key{Name: name, Type: k.Type, Default: k.Default, Synonyms: synonym(broker), Doc: k.Doc}
 }

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"errors"
@@ -8,11 +8,37 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
+// The broker keys that say where backups are.
+const (
+	KeyBackupURL         = "backup.url"
+	KeyBackupKey         = "backup.key"
+	KeyBackupEndpoint    = "backup.s3.endpoint"
+	KeyBackupRegion      = "backup.s3.region"
+	KeyBackupCredentials = "backup.s3.credentials"
+	KeyBackupAccessKeyID = "backup.s3.access.key.id"
+	KeyBackupSecretKey   = "backup.s3.secret.access.key"
+	KeyBackupToken       = "backup.s3.session.token"
+	KeyBackupAddressing  = "backup.s3.addressing"
+	KeyBackupKMSKeyID    = "backup.s3.sse.kms.key.id"
+)
+
+// The broker keys that say when and what the cluster backs up, and how long a restore holds its topics.
+const (
+	KeyBackupInterval  = "backup.interval.ms"
+	KeyBackupRetention = "backup.retention.ms"
+	KeyBackupRate      = "backup.bytes.per.second"
+	KeyBackupExclude   = "backup.exclude.topics"
+	KeyRestoreHold     = "backup.restore.hold.ms"
+)
+
+// IsBackupKey reports whether a broker key concerns backups.
+func IsBackupKey(name string) bool { return hasKey(brokerBackupKeys, name) }
+
 // brokerBackupKeys are the broker keys of backups. A client cannot change the place, since it could then make the brokers send all
 // records to a store of its own.
 //
 // Kafka: has no such keys.
-var brokerBackupKeys = []ConfigKey{
+var brokerBackupKeys = []Key{
 	{
 		Name: KeyBackupURL, Type: wire.TypeString, Unset: true,
 		Doc: "Where backups are stored: file:///DIRECTORY, which all brokers must share, or s3://BUCKET/PREFIX. All brokers need the same value.",
@@ -43,20 +69,20 @@ var brokerBackupKeys = []ConfigKey{
 	addressingKey(KeyBackupAddressing),
 	encryptionKey(KeyBackupKMSKeyID),
 	{
-		Name: keyBackupInterval, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
+		Name: KeyBackupInterval, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
 		Doc: "The time between two scheduled backups, in milliseconds. With -1, only \"troupe backup create\" makes backups.",
 	},
 	{
-		Name: keyBackupRetention, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
+		Name: KeyBackupRetention, Type: wire.TypeLong, Default: "-1", validate: offOrAtLeastSecond, Update: ClusterWide,
 		Doc: "The age at which the cluster deletes its backups, in milliseconds, or -1 to keep them. The newest backup always stays.",
 	},
 	{
-		Name: keyBackupRate, Type: wire.TypeLong, Default: "50000000", validate: between(100_000, 1<<40), Update: ClusterWide,
+		Name: KeyBackupRate, Type: wire.TypeLong, Default: "50000000", validate: between(100_000, 1<<40), Update: ClusterWide,
 		Doc: "How many bytes per second a broker copies for a backup while producers write to it, on top of what they write. " +
 			"Without producers, there is no limit. A change also applies to a running backup.",
 	},
 	{
-		Name: keyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
+		Name: KeyBackupExclude, Type: wire.TypeList, validate: validatePatterns, Update: ClusterWide,
 		Doc: "The topics whose records backups leave out, separated by commas. In a name, * stands for any characters.",
 	},
 	{
@@ -66,16 +92,16 @@ var brokerBackupKeys = []ConfigKey{
 	},
 }
 
-func addressingKey(name string) ConfigKey {
-	return ConfigKey{
+func addressingKey(name string) Key {
+	return Key{
 		Name: name, Type: wire.TypeString, Default: "auto", validate: oneOf("auto", "path", "virtual"),
 		Doc: "Where a request names the bucket. With path, after the host. With virtual, as the first part of the host. " +
 			"With auto, virtual for AWS, Google and Alibaba, and path for other stores.",
 	}
 }
 
-func encryptionKey(name string) ConfigKey {
-	return ConfigKey{
+func encryptionKey(name string) Key {
+	return Key{
 		Name: name, Type: wire.TypeString, Unset: true,
 		Doc: "The id, alias or ARN of the key with which the store encrypts new objects (SSE-KMS). Without it, the default of the bucket applies.",
 	}
@@ -96,7 +122,7 @@ func offOrAtLeastSecond(value string) error {
 }
 
 func validatePatterns(value string) error {
-	for _, pattern := range splitList(value) {
+	for _, pattern := range SplitList(value) {
 		if err := backup.ValidatePattern(pattern); err != nil {
 			return errors.New(wire.Sentence(err))
 		}

@@ -1,4 +1,4 @@
-package metadata
+package settings
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 )
 
 // brokerGroupKeys are the broker keys that concern consumer groups.
-var brokerGroupKeys = []ConfigKey{
+var brokerGroupKeys = []Key{
 	{
 		Name: "group.min.session.timeout.ms", Type: wire.TypeInt, Default: "6000", validate: atLeast(1), Update: PerBroker,
 		Doc: "The shortest session timeout that a member of a classic group can ask for, in milliseconds.",
@@ -121,12 +121,12 @@ var brokerGroupKeys = []ConfigKey{
 //
 // Kafka: the key also limits the default of this setting, such as group.consumer.session.timeout.ms. In Troupe, the key limits only
 // the value that is set for a single group.
-func groupLimit(name, value, doc string) ConfigKey {
-	return ConfigKey{Name: name, Type: wire.TypeInt, Default: value, Update: PerBroker, Doc: doc}
+func groupLimit(name, value, doc string) Key {
+	return Key{Name: name, Type: wire.TypeInt, Default: value, Update: PerBroker, Doc: doc}
 }
 
 func validateAssignors(value string) error {
-	list := splitList(value)
+	list := SplitList(value)
 	if len(list) == 0 {
 		return fmt.Errorf("it must have at least one of uniform and range")
 	}
