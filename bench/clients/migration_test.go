@@ -54,8 +54,8 @@ func TestClientsMoveFromKafkaAndBack(t *testing.T) {
 	m.consume(m.kafka, group, old...)
 
 	// MirrorMaker copies no record twice, even if it is killed and started again.
-	m.write("mirror.properties", m.block("properties", "clusters =")+"sync.topic.configs.interval.seconds = 1\n") // instead of ten minutes
-	mirror := m.block("sh", "mirror.properties")
+	m.write("mirror.properties", m.read("mirror.properties")+"sync.topic.configs.interval.seconds = 1\n") // instead of ten minutes
+	mirror := m.block("mirror.properties")
 	first := m.start(mirror)
 	m.await(m.troupe, topic, 1)
 	first.End(syscall.SIGKILL)
@@ -77,7 +77,7 @@ func TestClientsMoveFromKafkaAndBack(t *testing.T) {
 		position, ok := committed.Lookup(topic, 0)
 		return err == nil && ok && position.At > int64(len(old)-100)
 	})
-	if out, err := m.run(m.block("sh", "group describe")); err != nil || !strings.Contains(out, topic) {
+	if out, err := m.run(m.block("group describe")); err != nil || !strings.Contains(out, topic) {
 		t.Errorf("output of the command that describes the group = %s, %v; want the topic %s", out, err, topic)
 	}
 	late := []string{"late 1", "late 2"}
@@ -92,7 +92,7 @@ func TestClientsMoveFromKafkaAndBack(t *testing.T) {
 	wantTexts(t, troupe, request{Topic: topic, Committed: true}, all...)
 
 	// The page compares the last copied offset with the end of each partition.
-	compare := m.block("sh", "get-offsets")
+	compare := m.block("get-offsets")
 	last := len(old) + 2 + len(late) // with the aborted record and its marker
 	copied := fmt.Sprintf(`"partition":0,"topic":"%s"}] {"offset":%d}`, topic, last-1)
 	end := fmt.Sprintf("%s:0:%d\n", topic, last)
@@ -120,7 +120,7 @@ func TestClientsMoveFromKafkaAndBack(t *testing.T) {
 
 	const fresh = "receipts" // with a setting that Kafka lacks
 	must(t, troupe, request{Op: "create", Topic: fresh, Partitions: 1, Configs: map[string]string{"durability": "replicated"}})
-	back := m.start(m.block("sh", "back.properties"))
+	back := m.start(m.block("back.properties"))
 	write(troupe, fresh, "new")
 	write(troupe, topic, "new 2")
 	m.await(m.kafka, topic, last+1)
@@ -133,11 +133,7 @@ func newMigration(t *testing.T) *migration {
 	t.Helper()
 	skipWithBootstrap(t)
 	m := &migration{t: t, dir: t.TempDir(), kafka: apacheKafka(t), troupe: startThree(t).Kafka()}
-	page, err := os.ReadFile("../../cmd/MIGRATING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.page = strings.NewReplacer("kafka1:9092", m.kafka, "troupe1:9092", m.troupe).Replace(string(page))
+	m.page = m.read("MIGRATING.md")
 	m.write("connect-mirror-maker.sh", script(jarsOf(t, "connect"), kafkaconnect.MirrorMaker))
 	m.write("kafka-get-offsets.sh", script(jarsOf(t, "java"), "org.apache.kafka.tools.GetOffsetShell"))
 	return m
@@ -148,6 +144,16 @@ func script(jars, class string) string {
 	return fmt.Sprintf("#!/bin/sh\nexec '%s' \"$@\"\n", strings.Join(kafkaconnect.Java(jars, class).Args, "' '"))
 }
 
+// read returns a file of the manual, with the addresses of the test's brokers.
+func (m *migration) read(name string) string {
+	m.t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../cmd", name))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return strings.NewReplacer("kafka1:9092", m.kafka, "troupe1:9092", m.troupe).Replace(string(text))
+}
+
 func (m *migration) write(name, text string) {
 	m.t.Helper()
 	if err := os.WriteFile(filepath.Join(m.dir, name), []byte(text), 0o700); err != nil {
@@ -155,17 +161,17 @@ func (m *migration) write(name, text string) {
 	}
 }
 
-var codeBlocks = regexp.MustCompile("(?ms)^ *```(\\w+)\n(.*?)^ *```$")
+var codeBlocks = regexp.MustCompile("(?ms)^ *```sh\n(.*?)^ *```$")
 
-// block returns the page's first code block in the given language that contains the given words.
-func (m *migration) block(language, words string) string {
+// block returns the page's first block of commands that contains the given words.
+func (m *migration) block(words string) string {
 	m.t.Helper()
 	for _, found := range codeBlocks.FindAllStringSubmatch(m.page, -1) {
-		if found[1] == language && strings.Contains(found[2], words) {
-			return found[2]
+		if strings.Contains(found[1], words) {
+			return found[1]
 		}
 	}
-	m.t.Fatalf("cmd/MIGRATING.md has no %s block with %q, want one", language, words)
+	m.t.Fatalf("cmd/MIGRATING.md has no block of commands with %q, want one", words)
 	return ""
 }
 

@@ -103,7 +103,8 @@ func newClusterSecure(std streams, bootstrap *string) *cobra.Command {
 		Long:  secureHelp,
 		Example: `  troupe cluster secure --dry-run
   troupe cluster secure --apply 'scp -r "$BROKER_DIR" "$BROKER_HOST:/etc/troupe/" &&
-    ssh "$BROKER_HOST" "cat >> /etc/troupe/server.properties && systemctl restart troupe" < "$BROKER_SETTINGS"'
+    ssh "$BROKER_HOST" "chown -R troupe /etc/troupe/broker-* &&
+      cat >> /etc/troupe/server.properties && systemctl restart troupe" < "$BROKER_SETTINGS"'
   troupe cluster secure --add-broker host4
   troupe cluster secure --renew
   troupe cluster secure --new-cluster host1,host2,host3`,
