@@ -18,7 +18,7 @@ func (l *Log) Append(batches []byte, epoch wire.LeaderEpoch) (base, next wire.Of
 	if err := l.checkAppend(len(batches)); err != nil {
 		return 0, 0, err
 	}
-	if last := l.lastEpoch(); epoch < last {
+	if last := l.epochs.last(); epoch < last {
 		return 0, 0, wire.Errorf(wire.FencedLeaderEpoch, "append to %s in epoch %d, but the log already has epoch %d", l.ref, epoch, last)
 	}
 	base = l.EndOffset()
@@ -135,7 +135,7 @@ func (l *Log) publishAppend(cfg *LogConfig, s *segment, batches []byte, next wir
 		s.indexes.add(&h, s.base, position, cfg.IndexIntervalBytes)
 		s.noteRemnant(&h)
 		l.noteTime(s, &h, position)
-		l.addEpoch(&h)
+		l.epochs.add(&h, l.StartOffset())
 		l.noteGap(end, &h)
 		end = h.NextOffset()
 		if ofTransaction(&h) {
@@ -191,11 +191,4 @@ func (l *Log) writeError(operation string, at wire.Offset, err error) error {
 	err = l.wrap(operation, at, err)
 	l.dir.fail(err)
 	return l.dir.errOffline()
-}
-
-func (l *Log) lastEpoch() wire.LeaderEpoch {
-	if n := len(l.epochs); n > 0 {
-		return l.epochs[n-1].LeaderEpoch
-	}
-	return wire.NoEpoch
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
@@ -52,15 +51,7 @@ func (l *Log) saveEpochSum(epochs []byte) error {
 func (l *Log) epochOf(h *record.Header) wire.LeaderEpoch {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return epochAt(l.epochs, h.LastOffset())
-}
-
-func epochAt(epochs []EpochStart, offset wire.Offset) wire.LeaderEpoch {
-	i := sort.Search(len(epochs), func(i int) bool { return epochs[i].StartOffset > offset })
-	if i == 0 {
-		return wire.NoEpoch
-	}
-	return epochs[i-1].LeaderEpoch
+	return l.epochs.at(h.LastOffset())
 }
 
 // repairEpoch corrects the leader epoch of a batch in the file f of a segment, if this epoch differs from the list of epochs. The
@@ -72,7 +63,7 @@ func (l *Log) repairEpoch(f *openFile, s *segment, position int64, h *record.Hea
 	l.indexing.Lock() // meanwhile no truncation can shorten the file
 	defer l.indexing.Unlock()
 	l.mu.RLock()
-	want := epochAt(l.epochs, h.LastOffset())
+	want := l.epochs.at(h.LastOffset())
 	exists := slices.Contains(l.segments, s) && position+int64(h.Size()) <= s.size
 	l.mu.RUnlock()
 	if !exists || want == wire.NoEpoch || want == h.LeaderEpoch {
@@ -104,9 +95,8 @@ func (l *Log) loadEpochs(durable wire.Offset) (first wire.Offset, verified bool,
 	if first = wire.NoOffset; len(epochs) > 0 {
 		first = epochs[0].StartOffset
 	}
-	l.epochs = slices.DeleteFunc(slices.Clone(epochs), func(e EpochStart) bool { return e.StartOffset >= durable })
-	l.epochsDirty = len(l.epochs) < len(epochs)
-	if len(l.epochs) == 0 && durable > l.segments[0].base {
+	l.epochs.load(epochs, durable)
+	if len(l.epochs.starts) == 0 && durable > l.segments[0].base {
 		return first, verified, errNoEpoch
 	}
 	return first, verified, nil
@@ -153,11 +143,11 @@ func (r *epochReader) plausible(step wire.LeaderEpoch) bool {
 func (r *epochReader) read(h *record.Header) {
 	l := r.log
 	if r.doubted != nil && h.LeaderEpoch >= r.doubted.LeaderEpoch {
-		l.addEpoch(r.doubted)
+		l.epochs.add(r.doubted, l.StartOffset())
 		r.single = true
 	}
 	r.doubted = nil
-	last, n := l.lastEpoch(), len(l.epochs)-1
+	last, n := l.epochs.last(), len(l.epochs.starts)-1
 	switch {
 	case h.LeaderEpoch < 0:
 		r.damaged = true
@@ -168,22 +158,20 @@ func (r *epochReader) read(h *record.Header) {
 		return
 	case h.LeaderEpoch < last:
 		r.damaged = true
-		if !r.single || n > 0 && h.LeaderEpoch < l.epochs[n-1].LeaderEpoch {
+		if !r.single || n > 0 && h.LeaderEpoch < l.epochs.starts[n-1].LeaderEpoch {
 			return
 		}
-		l.epochs = l.epochs[:n]
+		l.epochs.undoAdd()
 	}
-	r.single = h.LeaderEpoch > l.lastEpoch()
-	l.addEpoch(h)
+	r.single = h.LeaderEpoch > l.epochs.last()
+	l.epochs.add(h, l.StartOffset())
 }
 
 // completeEpochs makes sure that the list of epochs is right, after recovery has added the epochs above the recovery
 // point. The arguments "verified" and "err" are the results of loadEpochs.
 func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) error {
-	if start := l.StartOffset(); len(l.epochs) > 0 && l.epochs[0].StartOffset > start {
-		l.epochs[0].StartOffset, l.epochsDirty = start, true
-	}
-	l.trimEpochs(l.StartOffset())
+	l.epochs.extendTo(l.StartOffset())
+	l.epochs.trim(l.StartOffset())
 	switch {
 	case durable <= l.segments[0].base:
 		return nil
@@ -193,7 +181,7 @@ func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) erro
 		}
 		err = errStaleEpochs
 	case err == nil && l.epochsMatch():
-		return l.saveEpochSum(encodeEpochs(l.epochs))
+		return l.saveEpochSum(encodeEpochs(l.epochs.starts))
 	case err == nil:
 		err = errors.New("the batches have other epochs")
 	}
@@ -208,10 +196,10 @@ func (l *Log) completeEpochs(durable wire.Offset, verified bool, err error) erro
 
 // epochsMatch compares the first and the last batch of each epoch with the list.
 func (l *Log) epochsMatch() bool {
-	for i, e := range l.epochs {
+	for i, e := range l.epochs.starts {
 		end := l.EndOffset()
-		if i+1 < len(l.epochs) {
-			end = l.epochs[i+1].StartOffset
+		if i+1 < len(l.epochs.starts) {
+			end = l.epochs.starts[i+1].StartOffset
 		}
 		first, err := l.firstFrom(e.StartOffset)
 		if errors.Is(err, io.EOF) {
@@ -253,7 +241,7 @@ func (l *Log) firstFrom(offset wire.Offset) (record.Header, error) {
 // list does not have this epoch at all, and at the batch's offset it has the epoch of the previous batch.
 // rebuildEpochs returns the number of these batches.
 func (l *Log) rebuildEpochs(old []EpochStart, durable wire.Offset) (overruled int, err error) {
-	l.epochs, l.epochsDirty = nil, true
+	l.epochs.replace(nil)
 	r := epochReader{log: l}
 	for _, s := range l.segments[l.segmentIndex(max(l.StartOffset()-1, 0)):] {
 		if s.size == 0 {
@@ -266,7 +254,7 @@ func (l *Log) rebuildEpochs(old []EpochStart, durable wire.Offset) (overruled in
 		w := l.walk(f, s, s.size, scanWindow)
 		h, err := w.header()
 		for ; err == nil; h, err = w.header() {
-			last := l.lastEpoch()
+			last := l.epochs.last()
 			beginsEpoch := h.LeaderEpoch != last && last != wire.NoEpoch
 			contradictsOld := beginsEpoch && h.LastOffset() < durable && epochAt(old, h.LastOffset()) == last
 			if contradictsOld && !slices.ContainsFunc(old, func(e EpochStart) bool { return e.LeaderEpoch == h.LeaderEpoch }) {
@@ -283,6 +271,6 @@ func (l *Log) rebuildEpochs(old []EpochStart, durable wire.Offset) (overruled in
 		}
 		// The loop ended at the end of the segment, or at damage. Readers and the scrubber will find the damage.
 	}
-	l.trimEpochs(l.StartOffset())
+	l.epochs.trim(l.StartOffset())
 	return overruled, nil
 }

@@ -24,7 +24,7 @@ func (l *Log) epochsAreStale(durable wire.Offset) bool {
 		}
 		// No batch may be lost here, so an error only means that there is no evidence against the list.
 		end, epoch, err := l.lastBatchBelow(durable)
-		if err != nil || end <= l.StartOffset() || epoch == epochAt(l.epochs, end-1) {
+		if err != nil || end <= l.StartOffset() || epoch == l.epochs.at(end-1) {
 			return false
 		}
 		durable = end - 1
@@ -49,7 +49,7 @@ func (l *Log) lastBatchBelow(offset wire.Offset) (wire.Offset, wire.LeaderEpoch,
 // replaceEpochs makes a new list of epochs from the batches. The old list may overrule one batch, and only if no checksum
 // speaks against the list.
 func (l *Log) replaceEpochs(durable wire.Offset) error {
-	old := l.epochs
+	old := l.epochs.starts
 	sum, err := disk.ReadFile(l.dir.fsys, filepath.Join(l.path, epochSumFile), maxCheckpointBytes)
 	if err == nil && len(sum) == len(encodeEpochSum(nil)) {
 		old = nil

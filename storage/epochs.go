@@ -3,7 +3,6 @@ package storage
 import (
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
@@ -13,21 +12,21 @@ import (
 func (l *Log) LastEpoch() wire.LeaderEpoch {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.lastEpoch()
+	return l.epochs.last()
 }
 
 // Epochs returns the start offset of each leader epoch in the log, in order.
 func (l *Log) Epochs() []EpochStart {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return slices.Clone(l.epochs)
+	return slices.Clone(l.epochs.starts)
 }
 
 // EpochAt returns the leader epoch of the record at an offset, or wire.NoEpoch for an offset below the log start.
 func (l *Log) EpochAt(offset wire.Offset) wire.LeaderEpoch {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return epochAt(l.epochs, offset)
+	return l.epochs.at(offset)
 }
 
 // EpochEnd returns the given leader epoch, or the next smaller one if the log does not have the given epoch. It also
@@ -36,7 +35,7 @@ func (l *Log) EpochAt(offset wire.Offset) wire.LeaderEpoch {
 func (l *Log) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.epochEnd(epoch)
+	return l.epochs.end(epoch, l.EndOffset())
 }
 
 // EpochEndForConsumer is like EpochEnd, but also knows the end of an epoch that is older than all epochs of the log. As
@@ -47,56 +46,26 @@ func (l *Log) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
 func (l *Log) EpochEndForConsumer(epoch wire.LeaderEpoch) wire.EpochEnd {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	switch end := l.epochEnd(epoch); {
+	switch end := l.epochs.end(epoch, l.EndOffset()); {
 	case end.LeaderEpoch != wire.NoEpoch || epoch < 0:
 		return end
-	case len(l.epochs) == 0:
+	case len(l.epochs.starts) == 0:
 		return wire.EpochEnd{LeaderEpoch: epoch, EndOffset: l.EndOffset()}
 	}
-	return wire.EpochEnd{LeaderEpoch: epoch, EndOffset: l.epochs[0].StartOffset}
-}
-
-// epochEnd implements EpochEnd. The caller holds the mutex.
-func (l *Log) epochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
-	i := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].LeaderEpoch > epoch })
-	switch {
-	case i == 0:
-		return wire.EpochEnd{LeaderEpoch: wire.NoEpoch, EndOffset: wire.NoOffset}
-	case i == len(l.epochs):
-		return wire.EpochEnd{LeaderEpoch: l.epochs[i-1].LeaderEpoch, EndOffset: l.EndOffset()}
-	}
-	return wire.EpochEnd{LeaderEpoch: l.epochs[i-1].LeaderEpoch, EndOffset: l.epochs[i].StartOffset}
-}
-
-// trimEpochs removes the epochs that ended at or below the log start. The epoch that holds the log start then begins at
-// the log start. The caller holds the mutex.
-func (l *Log) trimEpochs(start wire.Offset) {
-	i := sort.Search(len(l.epochs), func(i int) bool { return l.epochs[i].StartOffset > start })
-	if i == 0 {
-		return
-	}
-	kept := slices.Clone(l.epochs[i-1:])
-	if i > 1 || kept[0].StartOffset < start {
-		kept[0].StartOffset = max(kept[0].StartOffset, start)
-		l.epochs, l.epochsDirty = kept, true
-	}
+	return wire.EpochEnd{LeaderEpoch: epoch, EndOffset: l.epochs.starts[0].StartOffset}
 }
 
 // unsavedEpochs returns whether epochs have begun since the epoch file was written, and whether they have changed in another way.
 func (l *Log) unsavedEpochs() (added, changed bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.epochsAdded, l.epochsDirty
+	return l.epochs.unsaved.added, l.epochs.unsaved.changed
 }
 
 // saveEpochs durably writes the epoch file if the epochs have changed.
 func (l *Log) saveEpochs() error {
 	l.mu.Lock()
-	added, changed, content := l.epochsAdded, l.epochsDirty, []byte(nil)
-	if added || changed {
-		content = encodeEpochs(l.epochs)
-	}
-	l.epochsAdded, l.epochsDirty = false, false
+	content, changes := l.epochs.beginSave()
 	l.mu.Unlock()
 	if content == nil {
 		return nil
@@ -107,7 +76,7 @@ func (l *Log) saveEpochs() error {
 	}
 	if err != nil {
 		l.mu.Lock()
-		l.epochsAdded, l.epochsDirty = l.epochsAdded || added, l.epochsDirty || changed
+		l.epochs.saveFailed(changes)
 		l.mu.Unlock()
 	}
 	return err

@@ -32,7 +32,7 @@ func (l *Log) Hold() *Hold {
 	defer l.mu.RUnlock()
 	return &Hold{
 		Start: l.StartOffset(), Purged: wire.Offset(l.purged.Load()),
-		log: l, epochs: slices.Clone(l.epochs), generation: l.Generation(), swaps: l.swaps.Load(),
+		log: l, epochs: slices.Clone(l.epochs.starts), generation: l.Generation(), swaps: l.swaps.Load(),
 	}
 }
 

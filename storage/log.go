@@ -70,9 +70,7 @@ type Log struct {
 
 	mu               sync.RWMutex
 	segments         []*segment // never empty; only the last one grows
-	epochs           []EpochStart
-	epochsAdded      bool       // epochs have begun since the epoch file was written
-	epochsDirty      bool       // the field "epochs" has changed in another way since then
+	epochs           leaderEpochs
 	dirDirty         bool       // a segment file was created since the directory was last synced
 	unindexed        []*segment // sealed segments whose index files are not written yet
 	flushedSize      int64      // position of the flushed offset in the last segment; -1: unknown, or in an earlier segment

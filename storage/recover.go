@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
@@ -77,8 +76,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 			}
 		}
 		r.durable = end
-		l.epochs = slices.DeleteFunc(l.epochs, func(e EpochStart) bool { return e.StartOffset >= end })
-		l.epochsDirty = true
+		l.epochs.truncate(end)
 	}
 	start = max(start, l.segments[0].base)
 	l.start.Store(int64(min(start, end)))
@@ -229,20 +227,6 @@ func rewrite(f *openFile, from, to int64) error {
 		}
 	}
 	return nil
-}
-
-// addEpoch adds the leader epoch of a batch at the end of the log, if it is new. The first epoch begins at the log
-// start, even if compaction has removed its first batches.
-func (l *Log) addEpoch(h *record.Header) {
-	if h.LeaderEpoch <= l.lastEpoch() {
-		return
-	}
-	start := h.BaseOffset
-	if len(l.epochs) == 0 {
-		start = min(start, l.StartOffset())
-	}
-	l.epochs = append(l.epochs, EpochStart{h.LeaderEpoch, start})
-	l.epochsAdded = true
 }
 
 // handleInvalid truncates the log at an invalid batch. It returns an error if the batch is damaged rather than torn,

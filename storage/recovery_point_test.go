@@ -41,7 +41,7 @@ func TestLongTickSyncsAllLogsAndPostponesOnlyNewEpochs(t *testing.T) {
 		d.keeper.tick()
 		synctest.Wait()
 		for i, l := range logs {
-			if unsaved := l.epochsAdded || l.epochsDirty; unsaved != (l == last) || l.FlushedOffset() != l.EndOffset() {
+			if unsaved := l.epochs.unsaved.added || l.epochs.unsaved.changed; unsaved != (l == last) || l.FlushedOffset() != l.EndOffset() {
 				t.Fatalf("log %d after one tick: unsaved epochs = %t, flushed offset = %d; want %t and %d", i, unsaved, l.FlushedOffset(), l == last, l.EndOffset())
 			}
 		}
@@ -60,7 +60,7 @@ func TestLongTickSyncsAllLogsAndPostponesOnlyNewEpochs(t *testing.T) {
 			fill(t, l, 1, 3)
 		}
 		d.keeper.tick()
-		if last.epochsAdded || d.recoveryPoint(last) == 0 {
+		if last.epochs.unsaved.added || d.recoveryPoint(last) == 0 {
 			t.Error("the log that has waited was not saved in the second tick, want it before the logs with newer epochs")
 		}
 
@@ -69,7 +69,7 @@ func TestLongTickSyncsAllLogsAndPostponesOnlyNewEpochs(t *testing.T) {
 			fill(t, l, 1, 4)
 		}
 		d.keeper.tick()
-		if i := slices.IndexFunc(logs, func(l *Log) bool { return l.epochsAdded }); i >= 0 {
+		if i := slices.IndexFunc(logs, func(l *Log) bool { return l.epochs.unsaved.added }); i >= 0 {
 			t.Errorf("log %d has unsaved epochs after a quick tick, want none", i)
 		}
 	})

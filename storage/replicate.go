@@ -53,7 +53,7 @@ func (l *Log) AppendReplicated(batches []byte) (next wire.Offset, err error) {
 
 // checkReplicated returns an error if the batches cannot follow the end of the log.
 func (l *Log) checkReplicated(batches []byte) error {
-	end, epoch := l.EndOffset(), l.lastEpoch()
+	end, epoch := l.EndOffset(), l.epochs.last()
 	for rest := batches; ; {
 		h, batch, after, err := record.Next(rest)
 		if err == nil {
@@ -127,7 +127,7 @@ func (l *Log) ReadBuffer(offset, upTo wire.Offset, maxBytes int) (b *wire.Buffer
 	b = wire.NewBuffer(records.Length)
 	err = records.ReadInto(b.Bytes)
 	l.mu.RLock()
-	epochs := l.epochs // not changed in place; if a truncation has replaced the list, wasTruncated returns true
+	epochs := l.epochs.starts // not changed in place; if a truncation has replaced the list, wasTruncated returns true
 	l.mu.RUnlock()
 	if l.wasTruncated(generation) {
 		err = l.errTruncating() // the bytes may belong to newer batches

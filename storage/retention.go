@@ -25,7 +25,7 @@ func (l *Log) AdvanceStart(to wire.Offset) error {
 	l.start.Store(int64(to))
 	l.dir.due.Or(dueStarts)
 	l.mu.Lock()
-	l.trimEpochs(to)
+	l.epochs.trim(to)
 	l.mu.Unlock()
 	l.dir.track(l)
 	if l.isHeld() {
@@ -230,7 +230,7 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	dropped := l.detachOldest(n)
 	first := l.segments[0].base
 	l.start.Store(max(l.start.Load(), int64(first)))
-	l.trimEpochs(l.StartOffset())
+	l.epochs.trim(l.StartOffset())
 	l.mu.Unlock()
 	l.dir.due.Or(dueStarts)
 	l.dir.track(l) // first, so that the keeper saves the epochs before it removes the files

@@ -60,7 +60,7 @@ func (l *Log) startInside(cfg *LogConfig, h *record.Header, batch []byte) error 
 	l.segments = []*segment{s}
 	l.flushedSize = -1
 	l.publishAppend(cfg, s, batch, h.NextOffset())
-	l.trimEpochs(l.StartOffset())
+	l.epochs.trim(l.StartOffset())
 	l.mu.Unlock()
 	l.evictFiles(empty)
 	l.stamp(s, batch)

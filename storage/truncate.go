@@ -240,7 +240,7 @@ func (t *truncation) report() {
 	}
 	outcome := Truncated{
 		Generation: l.Generation(), Start: l.StartOffset(), End: l.EndOffset(), Flushed: l.FlushedOffset(),
-		LastEpoch: l.lastEpoch(), Err: t.err,
+		LastEpoch: l.epochs.last(), Err: t.err,
 	}
 	l.mu.Unlock()
 	if cfg := l.config.Load(); cfg.Truncated != nil && !l.closed.Load() {

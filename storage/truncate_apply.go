@@ -88,18 +88,17 @@ func (t *truncation) publish() {
 	l.segments = append(slices.Clone(t.segments[:t.keep]), newSegment(t.end))
 	l.unindexed = slices.DeleteFunc(l.unindexed, func(s *segment) bool { return s.base >= t.end || t.keep == 0 })
 	l.snapshots = slices.DeleteFunc(l.snapshots, func(offset wire.Offset) bool { return t.removes(offset, snapshotSuffix) })
-	epochs := slices.DeleteFunc(slices.Clone(l.epochs), func(e EpochStart) bool { return e.StartOffset >= t.end || t.keep == 0 })
+	epochs := slices.DeleteFunc(slices.Clone(l.epochs.starts), func(e EpochStart) bool { return e.StartOffset >= t.end || t.keep == 0 })
 	if len(epochs) == 0 && t.keep > 0 {
 		// All batches that are left lie below the log start. If the epoch of the last batch is above the first epoch in
 		// l.epochs, the epoch in the batch is damaged. So the lower of the two epochs is used.
 		epoch := t.epoch
-		if len(l.epochs) > 0 {
-			epoch = min(epoch, l.epochs[0].LeaderEpoch)
+		if len(l.epochs.starts) > 0 {
+			epoch = min(epoch, l.epochs.starts[0].LeaderEpoch)
 		}
 		epochs = []EpochStart{{epoch, t.end}}
 	}
-	l.epochs = epochs
-	l.epochsDirty = true
+	l.epochs.replace(epochs)
 	l.dropDamage(func(_ damagePosition, offset wire.Offset) bool { return offset >= t.end || t.reset })
 	if t.reset {
 		l.start.Store(int64(t.end))
