@@ -136,7 +136,7 @@ func (l *Log) publishAppend(cfg *LogConfig, s *segment, batches []byte, next wir
 		s.noteRemnant(&h)
 		l.noteTime(s, &h, position)
 		l.epochs.add(&h, l.StartOffset())
-		l.noteGap(end, &h)
+		l.compaction.noteGap(end, &h)
 		end = h.NextOffset()
 		if ofTransaction(&h) {
 			l.addTransactional(s, &h, batch)

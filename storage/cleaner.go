@@ -108,17 +108,17 @@ func (c *cleaner) pass(spend func(int64) bool) {
 // error, this is in the next pass, after cleanAgainAfter, or only after the log was opened again.
 func (l *Log) postponeCompaction(now time.Time, err error) {
 	if l.closed.Load() {
-		l.compactAfter.Store(math.MaxInt64)
+		l.compaction.postpone(math.MaxInt64)
 		return
 	}
 	switch {
 	case errors.Is(err, errChanged) || errors.Is(err, errUndecided):
-		l.compactAfter.Store(now.Add(max(l.dir.cleaner.config.Load().Interval, time.Millisecond)).UnixMilli())
+		l.compaction.postpone(now.Add(max(l.dir.cleaner.config.Load().Interval, time.Millisecond)).UnixMilli())
 		return
 	case isTemporary(err) || errors.Is(err, errNoRoom):
-		l.compactAfter.Store(now.Add(cleanAgainAfter).UnixMilli())
+		l.compaction.postpone(now.Add(cleanAgainAfter).UnixMilli())
 	default:
-		l.compactAfter.Store(math.MaxInt64)
+		l.compaction.postpone(math.MaxInt64)
 	}
 	l.dir.log.Warn("log cannot be compacted", "topic", l.ref.Topic, "partition", l.ref.Partition, "err", err)
 }
@@ -126,7 +126,7 @@ func (l *Log) postponeCompaction(now time.Time, err error) {
 // compactionPostponed returns whether it is too early to compact a log again after an error. If the clock was set back,
 // the remaining pause may seem longer than any pause that postponeCompaction sets. Then the pause ends immediately.
 func (l *Log) compactionPostponed(now time.Time) bool {
-	until := l.compactAfter.Load()
+	until := l.compaction.notBefore.Load()
 	longest := max(cleanAgainAfter, l.dir.cleaner.config.Load().Interval).Milliseconds()
 	return until == math.MaxInt64 || until > now.UnixMilli() && until-now.UnixMilli() <= longest
 }
@@ -222,9 +222,9 @@ func (l *Log) overdue(s source, cfg *LogConfig, now time.Time) (bool, error) {
 // tombstonesDue returns whether all tombstones and transaction markers from the last compaction have expired. A compaction
 // keeps them until delete.retention.ms has passed, and while a follower needs them.
 func (l *Log) tombstonesDue(now time.Time) bool {
-	if l.keptFrom() < wire.Offset(l.held.Load()) {
+	if l.keptFrom() < wire.Offset(l.compaction.held.Load()) {
 		return false
 	}
-	horizon := l.horizon.Load()
+	horizon := l.compaction.horizon.Load()
 	return horizon != record.NoTimestamp && now.UnixMilli() >= horizon && l.CleanedOffset() > wire.Offset(0)
 }

@@ -144,7 +144,7 @@ func (l *Log) withoutRecent(sources []source, newest int64) ([]source, error) {
 func (l *Log) SetStableOffset(offset wire.Offset) { l.stable.Store(int64(offset)) }
 
 // CleanedOffset returns the offset below which no key has more than one record.
-func (l *Log) CleanedOffset() wire.Offset { return wire.Offset(l.cleaned.Load()) }
+func (l *Log) CleanedOffset() wire.Offset { return wire.Offset(l.compaction.cleaned.Load()) }
 
 // compact compacts the part of the log that may be compacted. maxBytes limits the memory for keys. The compaction calls
 // spend with the number of bytes that it has read or is about to write. If the compaction is too fast, spend sleeps. If the
@@ -182,8 +182,7 @@ func (l *Log) compact(now time.Time, maxBytes int64, spend func(int64) bool) err
 	if c.emptied {
 		c.horizon = max(c.horizon, c.deleteHorizon())
 	}
-	l.horizon.Store(c.horizon)
-	l.held.Store(int64(c.held))
+	l.compaction.noteKept(c.horizon, c.held)
 	l.dir.log.Debug("log compacted", "topic", l.ref.Topic, "partition", l.ref.Partition, "offset", limit,
 		"from", c.read, "to", c.written, "took", l.dir.cfg.Now().Sub(now))
 	return nil
@@ -224,8 +223,7 @@ func (c *compaction) pace(bytes int64) error {
 func (l *Log) noteCleaned(limit wire.Offset, generation uint64) {
 	l.dir.keeper.ticking.Lock() // no truncation can begin meanwhile
 	defer l.dir.keeper.ticking.Unlock()
-	if l.Generation() == generation && limit > l.CleanedOffset() {
-		l.cleaned.Store(int64(limit))
+	if l.Generation() == generation && l.compaction.raiseCleaned(limit) {
 		l.dir.due.Or(dueCleaned)
 		l.dir.track(l) // for compactionFile
 	}

@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"hash/crc32"
-	"math"
 	"path/filepath"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // Compaction removes tombstones and transaction markers after delete.retention.ms. A replica that has the records before
@@ -52,46 +50,16 @@ func (l *Log) readCompaction() (c compactionState) {
 // loadCompaction sets the cleaned and the purged offset after recovery. The argument is the cleaned offset in the checkpoint
 // of the directory. The high watermark must be set already.
 func (l *Log) loadCompaction(checkpointed wire.Offset) {
-	l.savedCompaction = l.readCompaction()
-	saved := l.savedCompaction
-	l.keepFrom.Store(math.MaxInt64)
-	l.cleaned.Store(int64(min(checkpointed, saved.cleaned, l.EndOffset())))
+	saved := l.readCompaction()
+	cleaned := min(checkpointed, saved.cleaned, l.EndOffset())
 	purged := min(saved.purged, l.FlushedOffset()) // recovery has seen the gaps above the flushed offset
 	if checkpointed > saved.cleaned {
 		// An older release has compacted the log, or one of the two files is wrong.
 		purged = max(purged, min(checkpointed, l.CheckpointedHighWatermark()))
 	}
-	l.purged.Store(max(l.purged.Load(), int64(purged)))
-	if l.compactionState() != saved {
+	l.compaction.load(saved, cleaned, purged)
+	if l.compaction.state() != saved {
 		l.dir.track(l)
-	}
-}
-
-func (l *Log) compactionState() compactionState {
-	return compactionState{l.CleanedOffset(), wire.Offset(l.purged.Load())}
-}
-
-// saveCompaction durably writes compactionFile if its content has changed. The caller holds l.saving.
-func (l *Log) saveCompaction() error {
-	state := l.compactionState()
-	if state == l.savedCompaction {
-		return nil
-	}
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, compactionFile), state.encode(), disk.Durably)
-	if err == nil {
-		l.savedCompaction = state
-	}
-	return err
-}
-
-// noteGap raises the purged offset if records are missing in a batch, or between the batch and the previous end of the
-// log. The caller holds the mutex, or is the only user of the log.
-func (l *Log) noteGap(end wire.Offset, h *record.Header) {
-	switch {
-	case h.Count <= h.LastOffsetDelta:
-		l.purged.Store(int64(h.NextOffset()))
-	case h.BaseOffset > end:
-		l.purged.Store(int64(h.BaseOffset))
 	}
 }
 
@@ -99,8 +67,7 @@ func (l *Log) noteGap(end wire.Offset, h *record.Header) {
 // delete.retention.ms. With math.MaxInt64, which is the initial value, they all expire. KeepDeletions returns the offset
 // below which some of them may be missing already.
 func (l *Log) KeepDeletions(from wire.Offset) (purged wire.Offset) {
-	l.keepFrom.Store(int64(from))
-	return wire.Offset(l.purged.Load())
+	return l.compaction.keepDeletions(from)
 }
 
 // keptFrom returns the first offset whose tombstone or marker must not expire.
@@ -108,7 +75,7 @@ func (l *Log) keptFrom() wire.Offset {
 	if l.config.Load().KeepDeletions {
 		return 0
 	}
-	return wire.Offset(l.keepFrom.Load())
+	return wire.Offset(l.compaction.keepFrom.Load())
 }
 
 // removesDeletion returns whether compaction may remove an expired tombstone or marker, and records the answer.
@@ -124,23 +91,17 @@ func (c *compaction) removesDeletion(offset wire.Offset) bool {
 // savePurged durably raises the purged offset, before a swap removes tombstones or markers. It returns errChanged if a
 // follower has begun to need them during the compaction.
 func (c *compaction) savePurged() error {
-	l, upTo := c.log, int64(c.purged)
+	l, upTo := c.log, c.purged
 	if c.purged = 0; upTo == 0 {
 		return nil
 	}
-	// KeepDeletions writes keepFrom and then reads purged. With the opposite order here, one of the two sees the other's value.
 	l.mu.Lock()
-	before := l.purged.Load()
-	l.purged.Store(max(before, upTo))
-	needed := l.keepFrom.Load() < upTo
-	if needed {
-		l.purged.Store(before)
-	}
+	allowed := l.compaction.raisePurged(upTo)
 	l.mu.Unlock()
-	if needed {
+	if !allowed {
 		return errChanged
 	}
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	return c.fatal(l.saveCompaction())
+	return c.fatal(l.compaction.save(l.dir.fsys, l.path))
 }

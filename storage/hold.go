@@ -31,7 +31,7 @@ func (l *Log) Hold() *Hold {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	return &Hold{
-		Start: l.StartOffset(), Purged: wire.Offset(l.purged.Load()),
+		Start: l.StartOffset(), Purged: wire.Offset(l.compaction.purged.Load()),
 		log: l, epochs: slices.Clone(l.epochs.starts), generation: l.Generation(), swaps: l.swaps.Load(),
 	}
 }

@@ -39,11 +39,6 @@ type Log struct {
 	flushed     atomic.Int64
 	hw          atomic.Int64
 	stable      atomic.Int64 // first offset of the oldest open transaction; see SetStableOffset
-	cleaned     atomic.Int64 // below this offset no key has more than one record
-	horizon     atomic.Int64 // latest expiry of a tombstone or transaction marker that compaction kept, ms; record.NoTimestamp: none
-	purged      atomic.Int64 // tombstones or markers may be missing below this offset; see compact_purged.go
-	keepFrom    atomic.Int64 // first offset whose tombstone or marker must not expire; see KeepDeletions
-	held        atomic.Int64 // end of the expired tombstones and markers that compaction kept because of keepFrom, exclusive
 	holds       atomic.Int64 // number of Holds
 	size        atomic.Int64
 	queued      atomic.Bool // the log is in the syncer's queue, or the truncator will put it there
@@ -59,6 +54,9 @@ type Log struct {
 
 	// All transactions that end at or above offset transactionsFrom are known in memory; see transactions.go.
 	transactionsFrom atomic.Int64
+
+	// These parts say which locks guard their fields.
+	compaction compactionProgress
 
 	lastSync chan error // result of the last sync, which Close waits for
 
@@ -84,8 +82,6 @@ type Log struct {
 	// The lock "saving" serialises the writes of the files that both the keeper and Close save. It is locked before the mutexes
 	// transacting and indexing.
 	saving wire.DiskLock
-	// savedCompaction is the content of the file compaction-checkpoint. The lock "saving" guards it.
-	savedCompaction compactionState
 	// The mutex reshaping serialises retention, delete-records and compaction when they remove or replace segments. Each of
 	// them locks the mutex before it reads the list of segments, and unlocks the mutex after it has changed this list.
 	reshaping wire.DiskLock
@@ -96,8 +92,6 @@ type Log struct {
 	indexing wire.DiskLock
 	// The mutex naming is locked while a segment's file is renamed, and read-locked while a file is opened by its name.
 	naming wire.DiskLock
-
-	compactAfter atomic.Int64 // earliest time of the next compaction, ms; see cleaner.go
 }
 
 var generations atomic.Uint64

@@ -36,7 +36,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	l.generation.Store(generations.Add(1))
 	l.stable.Store(math.MaxInt64)
 	l.transactionsFrom.Store(unknownTransactions)
-	l.horizon.Store(record.NoTimestamp)
+	l.compaction.noteKept(record.NoTimestamp, 0) // nothing yet
 	l.config.Store(&cfg)
 	if err := d.openFiles(l); err != nil {
 		l.abandon()

@@ -177,7 +177,7 @@ func (r *recovery) scanSegment(i int) (end wire.Offset, err error) {
 		s.indexes.add(&h, s.base, w.pos, l.config.Load().IndexIntervalBytes)
 		if h.LastOffset() >= r.durable {
 			r.epochs.read(&h)
-			l.noteGap(w.next, &h)
+			l.compaction.noteGap(w.next, &h)
 		}
 		s.noteRemnant(&h)
 		if ofTransaction(&h) {

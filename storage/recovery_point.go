@@ -121,5 +121,5 @@ func (l *Log) saveAllButEpochs() error {
 	if err := l.saveDamage(); err != nil {
 		return err
 	}
-	return l.saveCompaction()
+	return l.compaction.save(l.dir.fsys, l.path)
 }

@@ -221,8 +221,7 @@ func (d *Dir) lowerOffsets(t *truncation) uint64 {
 		l.start.Store(int64(t.end))
 		due |= dueStarts
 	}
-	if l.cleaned.Load() > int64(t.end) {
-		l.cleaned.Store(int64(t.end))
+	if l.compaction.lowerCleaned(t.end) {
 		due |= dueCleaned
 	}
 	if due != 0 {

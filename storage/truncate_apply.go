@@ -105,7 +105,7 @@ func (t *truncation) publish() {
 		l.AcceptStart()
 	}
 	l.flushed.Store(min(l.flushed.Load(), int64(t.end)))
-	l.purged.Store(min(l.purged.Load(), int64(t.end)))
+	l.compaction.lowerPurged(t.end)
 	l.end.Store(int64(t.end))
 	l.flushedSize = -1
 	if l.FlushedOffset() == t.end {
