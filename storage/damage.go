@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -30,7 +29,6 @@ func (l *Log) corruption(s *segment, position int64, offset wire.Offset, reason 
 	l.mu.Lock()
 	s.trust = trust{}
 	first := l.damage.add(damagePosition{s.base, position}, offset)
-	l.damageDirty = l.damageDirty || first
 	l.mu.Unlock()
 	if first {
 		// track makes the keeper, a background goroutine, save the positions of the damage. While OpenLog still runs, track
@@ -54,52 +52,21 @@ func (l *Log) corruption(s *segment, position int64, offset wire.Offset, reason 
 func (l *Log) Damaged() bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return len(l.damage) > 0
-}
-
-// damageLog has the positions of the known damage. The value is the first unreadable offset at the position. Damage at
-// a known position is not logged or counted again. A damageLog has at most maxDamagePositions entries. Damage at further
-// positions is never logged or counted, but readers still get an error.
-type damageLog map[damagePosition]wire.Offset
-
-type damagePosition struct {
-	base     wire.Offset
-	position int64
-}
-
-const maxDamagePositions = 100
-
-func (d *damageLog) add(p damagePosition, offset wire.Offset) bool {
-	if _, known := (*d)[p]; known || len(*d) >= maxDamagePositions {
-		return false
-	}
-	if *d == nil {
-		*d = damageLog{}
-	}
-	(*d)[p] = offset
-	return true
-}
-
-// dropDamage removes from the known damage each position for which removed returns true. The caller holds l.mu.
-func (l *Log) dropDamage(removed func(p damagePosition, offset wire.Offset) bool) {
-	before := len(l.damage)
-	maps.DeleteFunc(l.damage, removed)
-	l.damageDirty = l.damageDirty || len(l.damage) < before
+	return len(l.damage.positions) > 0
 }
 
 // saveDamage saves the positions if they have changed, and then calls LogConfig.Damaged.
 func (l *Log) saveDamage() error {
 	l.mu.Lock()
-	dirty, positions := l.damageDirty, maps.Clone(l.damage)
-	l.damageDirty = false
+	positions, unsaved := l.damage.beginSave()
 	l.mu.Unlock()
-	if !dirty {
+	if !unsaved {
 		return nil
 	}
 	err := l.writeDamage(positions)
 	if err != nil {
 		l.mu.Lock()
-		l.damageDirty = true
+		l.damage.markUnsaved()
 		l.mu.Unlock()
 	}
 	if cfg := l.config.Load(); cfg.Damaged != nil && (err == nil || isTemporary(err)) {

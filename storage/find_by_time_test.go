@@ -143,8 +143,8 @@ func TestMissingOrWrongIndexesAreRebuilt(t *testing.T) {
 				if suffix == indexSuffix || name != "wrong positions" {
 					expectLookups(t, l, all)
 				}
-				if len(l.damage) > 0 {
-					t.Errorf("damage reported in the batches = %v, want none", l.damage)
+				if len(l.damage.positions) > 0 {
+					t.Errorf("damage reported in the batches = %v, want none", l.damage.positions)
 				}
 				fill(t, l, 10, 4) // entries for the index of the active segment
 				if err := d.Close(); err != nil {

@@ -47,8 +47,6 @@ type Log struct {
 	abandoned   atomic.Bool   // the log was closed without saving anything, and its files may be gone
 	truncating  atomic.Bool   // a truncation was requested and has not ended
 	swaps       atomic.Uint64 // number of times that compaction replaced segments
-	lostDurable atomic.Bool   // damage has destroyed records, and they are not restored yet; see salvage.go
-	startLost   atomic.Bool   // the lost records may be those before the log start; see recover_short.go
 	opened      atomic.Bool   // recovery is over, so other goroutines may use the log
 	tracked     atomic.Bool   // the log is in the keeper's list of logs to checkpoint
 
@@ -57,6 +55,7 @@ type Log struct {
 
 	// These parts say which locks guard their fields.
 	compaction compactionProgress
+	damage     damageState
 
 	lastSync chan error // result of the last sync, which Close waits for
 
@@ -69,12 +68,9 @@ type Log struct {
 	mu               sync.RWMutex
 	segments         []*segment // never empty; only the last one grows
 	epochs           leaderEpochs
-	dirDirty         bool       // a segment file was created since the directory was last synced
-	unindexed        []*segment // sealed segments whose index files are not written yet
-	flushedSize      int64      // position of the flushed offset in the last segment; -1: unknown, or in an earlier segment
-	damage           damageLog
-	damageDirty      bool             // the field "damage" has changed since the file "damaged" was written
-	aside            []asideFile      // files with damaged parts of the log, kept until the log has their records again (refill.go); sorted by offset
+	dirDirty         bool             // a segment file was created since the directory was last synced
+	unindexed        []*segment       // sealed segments whose index files are not written yet
+	flushedSize      int64            // position of the flushed offset in the last segment; -1: unknown, or in an earlier segment
 	snapshots        []wire.Offset    // offsets of the producer snapshots, ascending
 	truncateRequest  *truncateRequest // requested truncation that the syncer has not handed to the truncator
 	openTransactions openTransactions // valid unless transactionsFrom is unknownTransactions

@@ -49,9 +49,9 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	}
 	l.opened.Store(true)
 	l.mu.RLock()
-	damageDirty := l.damageDirty
+	unsavedDamage := l.damage.unsaved
 	l.mu.RUnlock()
-	if damageDirty {
+	if unsavedDamage {
 		d.track(l)
 	}
 	if l.FlushedOffset() < l.EndOffset() {
@@ -145,7 +145,7 @@ func (d *Dir) openFiles(l *Log) error {
 		return err
 	}
 	if l.LostDurable() && l.StartOffset() > 0 && !known.startAccepted {
-		l.startLost.Store(true) // an earlier process may have found the loss
+		l.damage.setStartLost(true) // an earlier process may have found the loss
 	}
 	end := l.EndOffset()
 	l.hw.Store(int64(min(known.hw, end)))

@@ -34,7 +34,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 		return err
 	}
 	durable, damaged, err := l.handleSavedDamage(durable, start)
-	if err == nil && l.lostDurable.Load() {
+	if err == nil && l.LostDurable() {
 		err = l.listAside()
 	}
 	if err != nil {
@@ -42,7 +42,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	}
 	// If recovery finds more damage, it truncates the log there. So afterwards the log has only the damage that
 	// handleSavedDamage has returned.
-	defer func() { l.damage = damaged }()
+	defer func() { l.damage.load(damaged) }()
 	if len(l.segments) == 0 {
 		if durable > 0 {
 			if err := l.reportShort(newSegment(0), 0, 0, errNoSegments); err != nil {

@@ -38,7 +38,7 @@ func (r *recovery) findStart(checkpointed, firstEpoch wire.Offset, verified bool
 	// A follower that has just reset its log has neither epochs nor a recovery point, and its checkpoint is not written yet.
 	hadRecords := firstEpoch != wire.NoOffset || r.checkpointed > 0
 	if known := max(checkpointed, firstEpoch); known < first.base && hadRecords {
-		l.startLost.Store(true)
+		l.damage.setStartLost(true)
 		return first.base, l.reportShort(newSegment(known), 0, known, errStartMissing)
 	}
 	switch {
@@ -64,10 +64,10 @@ func (r *recovery) endsShort(i int, f *openFile, w *walker, h *record.Header, re
 
 // StartLost returns whether the log may have lost the records before its start. That is so for a log that was opened with
 // a loss marker, until AcceptStart is called or the log is reset.
-func (l *Log) StartLost() bool { return l.startLost.Load() }
+func (l *Log) StartLost() bool { return l.damage.startLost.Load() }
 
 // AcceptStart declares that no other replica will supply the records before the log start.
-func (l *Log) AcceptStart() { l.startLost.Store(false) }
+func (l *Log) AcceptStart() { l.damage.setStartLost(false) }
 
 // keepMissing keeps the recovery points of partitions whose directories are missing, so that OpenLog reports the loss. A
 // directory that waits for its removal shows that the partition was deleted on purpose.

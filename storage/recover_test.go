@@ -172,8 +172,8 @@ func TestCorruptBatchBelowRecoveryPointIsNotServed(t *testing.T) {
 	if got := readFrom(t, l, 8, 32, 1<<20); !bytes.Equal(got, bytes.Join(k.batches[4:], nil)) {
 		t.Fatalf("read of the batches after the damaged one returned %d bytes, want the last 12 batches", len(got))
 	}
-	if len(l.damage) != 1 {
-		t.Errorf("reported damaged positions = %d, want 1", len(l.damage))
+	if len(l.damage.positions) != 1 {
+		t.Errorf("reported damaged positions = %d, want 1", len(l.damage.positions))
 	}
 }
 

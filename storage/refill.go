@@ -43,7 +43,7 @@ func (l *Log) handleSavedDamage(durable, start wire.Offset) (wire.Offset, damage
 	if len(saved) == 0 {
 		return durable, nil, nil
 	}
-	l.damageDirty = true
+	l.damage.markUnsaved()
 	positions := l.stillDamaged(saved, start)
 	if len(positions) > 0 && l.config.Load().Refill {
 		end, err := l.setAsideFromDamage(positions)
@@ -148,30 +148,27 @@ func (l *Log) listAside() error {
 	if err != nil {
 		return err
 	}
-	l.aside = nil
+	var files []asideFile
 	for _, entry := range entries {
 		base, err := strconv.ParseInt(entry.Name()[:min(len(entry.Name()), offsetDigits)], 10, 64)
 		if err != nil || !strings.HasSuffix(entry.Name(), asideSuffix) {
 			continue
 		}
-		if n := len(l.aside); n > 0 {
-			l.aside[n-1].next = wire.Offset(base)
+		if n := len(files); n > 0 {
+			files[n-1].next = wire.Offset(base)
 		}
-		l.aside = append(l.aside, asideFile{entry.Name(), math.MaxInt64})
+		files = append(files, asideFile{entry.Name(), math.MaxInt64})
 	}
+	l.damage.loadAside(files)
 	return nil
 }
 
 // takeReplaced returns the names of the .aside files whose records are all below an offset, and removes them from the
 // list. The caller can delete these files, since the log has copied all records below this offset again.
-func (l *Log) takeReplaced(below wire.Offset) (names []string) {
+func (l *Log) takeReplaced(below wire.Offset) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for len(l.aside) > 0 && l.aside[0].next <= below {
-		names = append(names, l.aside[0].name)
-		l.aside = l.aside[1:]
-	}
-	return names
+	return l.damage.takeAside(below)
 }
 
 // removeReplaced removes the files that were set aside, if all their records are durable in the log again.

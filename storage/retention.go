@@ -103,7 +103,7 @@ func (l *Log) detachOldest(n int) []*segment {
 	for _, s := range dropped {
 		l.size.Add(-s.size)
 	}
-	l.dropDamage(func(p damagePosition, _ wire.Offset) bool { return p.base < first })
+	l.damage.drop(func(p damagePosition, _ wire.Offset) bool { return p.base < first })
 	return dropped
 }
 

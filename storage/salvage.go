@@ -35,7 +35,7 @@ func (l *Log) reportLoss(s *segment, position int64, end wire.Offset, reason err
 
 // saveLossMarker durably saves that the log has lost its records from the given offset on.
 func (l *Log) saveLossMarker(end wire.Offset) error {
-	l.lostDurable.Store(true)
+	l.damage.setLostDurable(true)
 	return writeFileAtomically(l.dir.fsys, filepath.Join(l.path, lossMarkerFile), encodeLossMarker(end), disk.Durably)
 }
 
@@ -47,25 +47,25 @@ func (l *Log) loadLossMarker() error {
 	if disk.IsMissing(err) {
 		return nil
 	}
-	l.lostDurable.Store(err == nil)
+	l.damage.setLostDurable(err == nil)
 	return err
 }
 
 // LostDurable returns whether the log has lost records because of damage. These records may have been reported durable.
 // LostDurable returns true from the recovery that finds the loss until LossRepaired is called, even if the broker restarts
 // meanwhile.
-func (l *Log) LostDurable() bool { return l.lostDurable.Load() }
+func (l *Log) LostDurable() bool { return l.damage.lostDurable.Load() }
 
 // LossRepaired removes the loss marker and the .aside files (see moveAside). The caller must first make sure that the
 // log has copied all lost records from another replica, and that these records are durable.
 func (l *Log) LossRepaired() error {
-	if !l.lostDurable.Load() {
+	if !l.LostDurable() {
 		return nil
 	}
 	if err := l.removeFiles(append(l.takeReplaced(math.MaxInt64), lossMarkerFile)); err != nil {
 		return l.wrap("remove the lost-data marker of", l.EndOffset(), err)
 	}
-	l.lostDurable.Store(false)
+	l.damage.setLostDurable(false)
 	return nil
 }
 

@@ -99,7 +99,7 @@ func (t *truncation) publish() {
 		epochs = []EpochStart{{epoch, t.end}}
 	}
 	l.epochs.replace(epochs)
-	l.dropDamage(func(_ damagePosition, offset wire.Offset) bool { return offset >= t.end || t.reset })
+	l.damage.drop(func(_ damagePosition, offset wire.Offset) bool { return offset >= t.end || t.reset })
 	if t.reset {
 		l.start.Store(int64(t.end))
 		l.AcceptStart()

@@ -182,8 +182,8 @@ func TestScrubberReadsAllSegmentsAndReportsDamage(t *testing.T) {
 		_ = d.metrics.ScrubbedBytes.Write(&after)
 		return int64(after.GetCounter().GetValue() - before.GetCounter().GetValue())
 	}
-	if read := pass(); read != l.Size() || len(l.damage) > 0 {
-		t.Fatalf("scrubber read %d bytes, want %d; damage %v, want none", read, l.Size(), l.damage)
+	if read := pass(); read != l.Size() || len(l.damage.positions) > 0 {
+		t.Fatalf("scrubber read %d bytes, want %d; damage %v, want none", read, l.Size(), l.damage.positions)
 	}
 	name := l.file(l.segments[1].base, logSuffix)
 	content, err := os.ReadFile(name)
@@ -196,8 +196,8 @@ func TestScrubberReadsAllSegmentsAndReportsDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	pass()
-	if _, reported := l.damage[damagePosition{l.segments[1].base, int64(first)}]; !reported || len(l.damage) != 1 {
-		t.Errorf("reported damage = %v, want only segment %d at position %d", l.damage, l.segments[1].base, first)
+	if _, reported := l.damage.positions[damagePosition{l.segments[1].base, int64(first)}]; !reported || len(l.damage.positions) != 1 {
+		t.Errorf("reported damage = %v, want only segment %d at position %d", l.damage.positions, l.segments[1].base, first)
 	}
 	n := 0
 	d.scrub.pass(func(int64) bool { n++; return false })
@@ -243,9 +243,9 @@ func TestMissingEndOfSealedSegmentIsReportedAsDamage(t *testing.T) {
 	if got := readFrom(t, l, next, 100, 1<<20); len(got) == 0 {
 		t.Errorf("read after the missing batch at %d returned no records, want some", lost)
 	}
-	l.damage = nil
+	l.damage.load(nil)
 	d.scrub.pass(func(int64) bool { return true })
-	if len(l.damage) != 1 {
-		t.Errorf("damage found by the scrubber = %v, want 1 position", l.damage)
+	if len(l.damage.positions) != 1 {
+		t.Errorf("damage found by the scrubber = %v, want 1 position", l.damage.positions)
 	}
 }
