@@ -39,12 +39,12 @@ var deadLetterHeaders = struct{ topic, partition, offset, group, deliveries, mes
 }
 
 // copyDead copies dead letters on another goroutine, which sends a deadCopied to the replica actor.
-func (r *replicaActor) copyDead(w *shareWindow, dead []share.DeadLetters) {
+func (s *shareGroups) copyDead(w *shareWindow, dead []share.DeadLetters) {
 	c := &deadLetterCopy{
-		partitions: r.partitions, source: r.partition, log: r.log, group: w.key.Group, dead: dead, limit: r.partition.view.Load().HighWatermark,
+		partitions: s.partitions, source: s.partition, log: s.log, group: w.key.Group, dead: dead, limit: s.partition.view.Load().HighWatermark,
 	}
-	self, send := r.self, r.sys.Send
-	r.sys.Go(func() {
+	self, send := s.self, s.sys.Send
+	s.sys.Go(func() {
 		copied := &deadCopied{window: w}
 		copied.next, copied.err = c.run()
 		if copied.next > 0 {
@@ -54,28 +54,28 @@ func (r *replicaActor) copyDead(w *shareWindow, dead []share.DeadLetters) {
 	})
 }
 
-func (r *replicaActor) onDeadCopied(msg *deadCopied) {
-	r.metrics.copyDead(msg.records)
-	if !r.has(msg.window) {
+func (s *shareGroups) onDeadCopied(msg *deadCopied) {
+	s.metrics.copyDead(msg.records)
+	if !s.has(msg.window) {
 		return
 	}
 	w := msg.window
 	if msg.err != nil && w.copyError == nil { // one message for each series of failures
-		r.logger.Warn("cannot copy dead letters, will try again", "group", w.key.Group, "err", msg.err)
+		s.logger.Warn("cannot copy dead letters, will try again", "group", w.key.Group, "err", msg.err)
 	}
 	w.copyError = msg.err
-	w.rules.Buried(msg.next, msg.err, r.sys.Now())
-	r.runShare(w)
+	w.rules.Buried(msg.next, msg.err, s.sys.Now())
+	s.perform(w)
 }
 
 // loseDead reports dead letters that were archived without a copy.
-func (r *replicaActor) loseDead(w *shareWindow, lost []share.DeadLetters) {
+func (s *shareGroups) loseDead(w *shareWindow, lost []share.DeadLetters) {
 	records := 0
 	for _, d := range lost {
 		records += int(d.Last-d.First) + 1
 	}
-	r.metrics.loseDead(records)
-	r.logger.Error("dead letters were archived without a copy, because the dead letter topic did not accept them", "group", w.key.Group,
+	s.metrics.loseDead(records)
+	s.logger.Error("dead letters were archived without a copy, because the dead letter topic did not accept them", "group", w.key.Group,
 		"records", records, "first", lost[0].First, "last", lost[len(lost)-1].Last, "err", w.copyError)
 }
 

@@ -55,7 +55,7 @@ func (r *replicaActor) leading(ctx actor.Context) {
 	case *deleteRecords:
 		r.onDeleteRecords(msg)
 	default:
-		if !r.receiveShares(msg) {
+		if !r.shares.receive(msg) {
 			r.waiting(ctx)
 		}
 	}
@@ -92,6 +92,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 		HighWatermark: r.log.CheckpointedHighWatermark(),
 	}, r.sys.Now())
 	r.guards = replica.NewGuards[*produceMsg](r.producers, int(r.partitions.BytesInFlight/guardedShare))
+	r.shares.lead(epoch)
 	r.behavior.Become(r.leading)
 	r.streams.tick = system.Alarm{Sys: r.sys, Actor: r.self, Message: &leaderTick{epoch}, MinPause: minTickPause}
 	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
@@ -111,9 +112,7 @@ func (r *replicaActor) publish() {
 		Start: start, HighWatermark: highWatermark, LastStable: r.lastStable(start, highWatermark), CaughtUp: r.leader.CaughtUp(),
 		Lacking: r.leader.Lacking(), successors: r.leader.Successors(), mirror: r.mirror,
 	})
-	if len(r.shares) > 0 {
-		r.sharesMoved()
-	}
+	r.shares.offsetsMoved()
 }
 
 func (r *replicaActor) onPosition(m *wire.Position) {

@@ -211,10 +211,5 @@ func (r *replicaActor) Recordings() (all []*recording.Recording) {
 	case r.follower != nil:
 		all = append(all, &r.follower.calls)
 	}
-	for _, w := range r.shares {
-		if w.rules != nil {
-			all = append(all, &w.rules.calls)
-		}
-	}
-	return all
+	return append(all, r.shares.recordings()...)
 }

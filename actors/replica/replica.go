@@ -11,7 +11,6 @@ import (
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/replica"
-	"github.com/troupe-mq/troupe/cluster/share"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -57,12 +56,10 @@ type replicaActor struct {
 	upstream *actor.PID        // the leader's replica actor, if the replica follows and knows it
 	mirror   *mirror.Topic     // while leading a topic that is or was mirrored
 
-	guards *replica.Guards[*produceMsg] // while leading: batches that wait until they may open a transaction
-	parked replica.Parked[*produceMsg]
-	shares map[wire.GroupID]*shareWindow // while leading: the share groups that read the partition
-	// lastShareCall is the number of the last ShareFetch or ShareAcknowledge that was passed to the rules.
-	lastShareCall share.Call
-	deadline      system.Alarm // sends a deadlineTick when a parked Produce request expires
+	guards   *replica.Guards[*produceMsg] // while leading: batches that wait until they may open a transaction
+	parked   replica.Parked[*produceMsg]
+	shares   shareGroups  // while leading: the share groups that read the partition
+	deadline system.Alarm // sends a deadlineTick when a parked Produce request expires
 }
 
 // replicaConfig lists what a replica actor needs.
@@ -157,7 +154,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		*partitionsAdded, *askAgainTick, *grant, *resetPrepared, *mirrorStart, *orphansTick,
 		*wire.Probe, *wire.Truncate, *wire.Position, *wire.Appended: // the present role does not use them
 	default:
-		if !r.refuseShares(msg) {
+		if !refuseShares(msg, r.hint()) {
 			r.sys.UnknownMessage(r.logger, msg)
 		}
 	}
@@ -204,6 +201,10 @@ func (r *replicaActor) onLogOpened(ctx actor.Context, msg *logOpened) {
 		return
 	}
 	r.log, r.generation = msg.log, msg.log.Generation()
+	r.shares = shareGroups{
+		sys: r.sys, self: r.self, partition: r.partition, partitions: r.partitions, log: r.log, metrics: r.metrics, logger: r.logger,
+		serves: r.serves, logStart: r.logStart,
+	}
 	r.takeProducers(msg.producers)
 	r.behavior.Become(r.waiting)
 	if r.configured != nil {
@@ -260,7 +261,7 @@ func (r *replicaActor) leave(next wire.LeaderHint) {
 		r.streams.end()
 		r.log.KeepDeletions(math.MaxInt64)
 		r.failParked(wire.NotLeaderOrFollower, next)
-		r.leaveShares(next)
+		r.shares.leave(next)
 		r.leader, r.proposed, r.guards = nil, nil, nil
 		r.deadline.Stop()
 	}
@@ -303,7 +304,7 @@ func (r *replicaActor) onExpireProducers(msg *expireProducers) {
 	if r.guards != nil {
 		r.guards.Expire(before)
 	}
-	r.expireShares()
+	r.shares.expire()
 }
 
 // refused returns the reply to a producer whose batch was not appended.

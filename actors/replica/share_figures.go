@@ -31,10 +31,10 @@ func (ps *Partitions) ShareFigures(ctx context.Context, keys []wire.ShareKey) []
 	return all
 }
 
-// shareFigures returns the figures of a share group in this partition. Records that wait to be copied to the dead letter topic count
+// figures returns the figures of a share group in this partition. Records that wait to be copied to the dead letter topic count
 // as processed.
-func (r *replicaActor) shareFigures(group wire.GroupID) wire.ShareFigures {
-	w := r.shares[group]
+func (s *shareGroups) figures(group wire.GroupID) wire.ShareFigures {
+	w := s.windows[group]
 	if w == nil || w.rules == nil {
 		return wire.ShareFigures{}
 	}

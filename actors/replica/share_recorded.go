@@ -109,3 +109,13 @@ func (w *recordedWindow) Effects(now time.Time) share.Effects {
 	w.calls.Add(callEffects, now, nil)
 	return w.Window.Effects(now)
 }
+
+// recordings returns the recorded calls of each window.
+func (s *shareGroups) recordings() (all []*recording.Recording) {
+	for _, w := range s.windows {
+		if w.rules != nil {
+			all = append(all, &w.rules.calls)
+		}
+	}
+	return all
+}

@@ -31,17 +31,17 @@ type shareChecked struct {
 	state  *wire.ShareState
 }
 
-// newShare adds the window of a group, and reads its state.
-func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
-	image := r.sys.Image.Load()
+// open adds the window of a group, and reads its state.
+func (s *shareGroups) open(key wire.ShareKey) *shareWindow {
+	image := s.sys.Image.Load()
 	w := &shareWindow{key: key, image: image, config: shareConfigOf(image, key.Group), calls: make(map[share.Call]shareCall)}
-	w.deadline = system.Alarm{Sys: r.sys, Actor: r.self, Message: &shareTick{window: w}}
-	if r.shares == nil {
-		r.shares = make(map[wire.GroupID]*shareWindow)
+	w.deadline = system.Alarm{Sys: s.sys, Actor: s.self, Message: &shareTick{window: w}}
+	if s.windows == nil {
+		s.windows = make(map[wire.GroupID]*shareWindow)
 	}
-	r.shares[key.Group] = w
-	ps, self, reset, now := r.partitions, r.self, w.config.reset, r.sys.Now()
-	q := &wire.ReadShareState{ShareKey: key, LeaderEpoch: r.epoch, Ends: r.epochEnds()}
+	s.windows[key.Group] = w
+	ps, self, reset, now := s.partitions, s.self, w.config.reset, s.sys.Now()
+	q := &wire.ReadShareState{ShareKey: key, LeaderEpoch: s.epoch, Ends: s.epochEnds()}
 	answered := func(state *wire.ShareState) {
 		loaded := &shareLoaded{window: w, state: state, err: state.Err}
 		if loaded.err != nil || state.StartOffset != wire.NoOffset {
@@ -53,11 +53,11 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 			ps.Sys.Send(self, loaded)
 		})
 	}
-	if r.partition.Tier() == nil || image.UncleanEpoch(key.Topic, key.Partition) == 0 {
+	if s.partition.Tier() == nil || image.UncleanEpoch(key.Topic, key.Partition) == 0 {
 		ps.AskShareState(q, answered)
 		return w
 	}
-	h := ps.history(r.partition, r.log)
+	h := ps.history(s.partition, s.log)
 	ps.Sys.Go(func() {
 		var err error
 		if q.Ends, err = h.withTieredEpochs(q.Ends); err != nil {
@@ -70,12 +70,12 @@ func (r *replicaActor) newShare(key wire.ShareKey) *shareWindow {
 }
 
 // epochEnds returns the value of wire.ReadShareState.Ends.
-func (r *replicaActor) epochEnds() (ends []wire.EpochEnd) {
-	for _, e := range r.log.Epochs() {
+func (s *shareGroups) epochEnds() (ends []wire.EpochEnd) {
+	for _, e := range s.log.Epochs() {
 		ends = append(ends, wire.EpochEnd{LeaderEpoch: e.LeaderEpoch - 1, EndOffset: e.StartOffset})
 	}
-	if r.log.LastEpoch() < r.epoch {
-		ends = append(ends, wire.EpochEnd{LeaderEpoch: r.epoch - 1, EndOffset: r.log.EndOffset()})
+	if s.log.LastEpoch() < s.epoch {
+		ends = append(ends, wire.EpochEnd{LeaderEpoch: s.epoch - 1, EndOffset: s.log.EndOffset()})
 	}
 	return ends
 }
@@ -92,42 +92,42 @@ func (ps *Partitions) firstShared(tp wire.TopicPartition, timestamp int64) (wire
 	return listed.Offset, listed.Err
 }
 
-func (r *replicaActor) onShareLoaded(msg *shareLoaded) {
+func (s *shareGroups) onLoaded(msg *shareLoaded) {
 	w := msg.window
-	if !r.has(w) {
+	if !s.has(w) {
 		return
 	}
 	if msg.err != nil {
-		r.logger.Warn("state of a share group cannot be read", "group", w.key.Group, "err", msg.err)
-		r.removeShare(w)
+		s.logger.Warn("state of a share group cannot be read", "group", w.key.Group, "err", msg.err)
+		s.remove(w)
 		for _, f := range w.queue {
 			f.reply <- wire.ShareFetched{Err: shareError(msg.err), Leader: wire.NoHint}
 		}
 		return
 	}
-	w.rules = recordWindow(share.Open(w.key, r.epoch, msg.state, msg.reset, w.config.Config), r.sys.Now())
-	w.rules.DropBelow(r.logStart())
-	r.runShare(w)
+	w.rules = recordWindow(share.Open(w.key, s.epoch, msg.state, msg.reset, w.config.Config), s.sys.Now())
+	w.rules.DropBelow(s.logStart())
+	s.perform(w)
 }
 
-// reopenShare reads the state of a group again, because it was replaced or belongs to another leader now.
-func (r *replicaActor) reopenShare(w *shareWindow) {
-	r.logger.Info("state of a share group was changed, and is read again", "group", w.key.Group)
-	r.removeShare(w)
+// reopen reads the state of a group again, because it was replaced or belongs to another leader now.
+func (s *shareGroups) reopen(w *shareWindow) {
+	s.logger.Info("state of a share group was changed, and is read again", "group", w.key.Group)
+	s.remove(w)
 	if len(w.queue) > 0 {
-		next := r.newShare(w.key)
+		next := s.open(w.key)
 		next.queue, next.used = w.queue, w.used
 	}
 }
 
-func (r *replicaActor) writeShare(w *shareWindow, q *wire.WriteShareState) {
-	self, send := r.self, r.sys.Send
-	r.partitions.AskShareState(q, func(state *wire.ShareState) { send(self, &shareWritten{window: w, err: state.Err}) })
+func (s *shareGroups) writeState(w *shareWindow, q *wire.WriteShareState) {
+	self, send := s.self, s.sys.Send
+	s.partitions.AskShareState(q, func(state *wire.ShareState) { send(self, &shareWritten{window: w, err: state.Err}) })
 }
 
-func (r *replicaActor) checkShare(w *shareWindow, q *wire.SummarizeShareState) {
-	self, send := r.self, r.sys.Send
-	r.partitions.AskShareState(q, func(state *wire.ShareState) { send(self, &shareChecked{window: w, state: state}) })
+func (s *shareGroups) checkState(w *shareWindow, q *wire.SummarizeShareState) {
+	self, send := s.self, s.sys.Send
+	s.partitions.AskShareState(q, func(state *wire.ShareState) { send(self, &shareChecked{window: w, state: state}) })
 }
 
 // shareError returns the error for a member whose group has no state at the moment. Members look for the leader again after this error, and

@@ -1,12 +1,16 @@
 package replica
 
 import (
+	"log/slog"
 	"slices"
 	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/share"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -23,6 +27,24 @@ import (
 // records, it answers the ShareFetch at once, but the client's request can continue to wait in the list shareWindow.parking.
 // When the group can get further records, the leader wakes one request in the list, and the listener sends a new ShareFetch
 // for this request. If there are still more records after this ShareFetch, the leader wakes the next request.
+
+// shareGroups is the part of a leader that serves share groups. It belongs to the replica actor, and gets its messages from
+// this actor's mailbox. It has windows only between the calls of lead and leave.
+type shareGroups struct {
+	sys        *system.System
+	self       *actor.PID // the replica actor
+	partition  *Partition
+	partitions *Partitions
+	log        *storage.Log
+	metrics    *Metrics
+	logger     *slog.Logger
+	serves     func() bool        // whether the leader may answer clients
+	logStart   func() wire.Offset // log start offset of the leader
+
+	epoch    wire.LeaderEpoch
+	windows  map[wire.GroupID]*shareWindow
+	lastCall share.Call // number of the last ShareFetch or ShareAcknowledge that was passed to the rules
+}
 
 // shareWindow is the window of one share group in a partition.
 type shareWindow struct {
@@ -75,39 +97,42 @@ const (
 	shareWindowIdle = 10 * time.Minute
 )
 
-// receiveShares handles the messages about share groups. It returns false for other messages.
-func (r *replicaActor) receiveShares(message any) bool {
+// lead begins a leader epoch.
+func (s *shareGroups) lead(epoch wire.LeaderEpoch) { s.epoch = epoch }
+
+// receive handles the messages about share groups. It returns false for other messages.
+func (s *shareGroups) receive(message any) bool {
 	switch msg := message.(type) {
 	case *shareFetch:
-		r.onShareFetch(msg)
+		s.onFetch(msg)
 	case *shareAck:
-		r.onShareAck(msg)
+		s.onAck(msg)
 	case *shareCancel:
-		r.onShareCancel(msg)
+		s.onCancel(msg)
 	case *shareLook:
-		msg.reply <- r.shareFigures(msg.group)
+		msg.reply <- s.figures(msg.group)
 	case *shareLoaded:
-		r.onShareLoaded(msg)
+		s.onLoaded(msg)
 	case *shareRead:
-		r.onShareRead(msg)
+		s.onRead(msg)
 	case *shareWritten:
-		if r.has(msg.window) {
-			msg.window.rules.Written(msg.err, r.sys.Now())
-			r.runShare(msg.window)
+		if s.has(msg.window) {
+			msg.window.rules.Written(msg.err, s.sys.Now())
+			s.perform(msg.window)
 		}
 	case *shareChecked:
-		if r.has(msg.window) {
-			msg.window.rules.Checked(msg.state, r.sys.Now())
-			r.runShare(msg.window)
+		if s.has(msg.window) {
+			msg.window.rules.Checked(msg.state, s.sys.Now())
+			s.perform(msg.window)
 		}
 	case *deadCopied:
-		r.onDeadCopied(msg)
+		s.onDeadCopied(msg)
 	case *shareTick:
-		if r.has(msg.window) {
+		if s.has(msg.window) {
 			msg.window.deadline.Rang()
 			msg.window.barren.limit = 0 // records that were delayed may be due
-			msg.window.rules.Tick(r.sys.Now())
-			r.runShare(msg.window)
+			msg.window.rules.Tick(s.sys.Now())
+			s.perform(msg.window)
 		}
 	default:
 		return false
@@ -116,10 +141,10 @@ func (r *replicaActor) receiveShares(message any) bool {
 }
 
 // refuseShares answers the requests of share groups while this replica does not lead. It returns false for other messages.
-func (r *replicaActor) refuseShares(message any) bool {
+func refuseShares(message any, leader wire.LeaderHint) bool {
 	switch msg := message.(type) {
 	case *shareFetch:
-		msg.reply <- wire.ShareFetched{Err: wire.NotLeaderOrFollower, Leader: r.hint()}
+		msg.reply <- wire.ShareFetched{Err: wire.NotLeaderOrFollower, Leader: leader}
 	case *shareAck:
 		msg.reply <- wire.NotLeaderOrFollower
 	case *shareLook:
@@ -134,10 +159,10 @@ func (r *replicaActor) refuseShares(message any) bool {
 }
 
 // has returns whether a window is still in use. If not, a message for this window has come too late.
-func (r *replicaActor) has(w *shareWindow) bool { return r.shares[w.key.Group] == w }
+func (s *shareGroups) has(w *shareWindow) bool { return s.windows[w.key.Group] == w }
 
-func (r *replicaActor) onShareFetch(f *shareFetch) {
-	if !r.serves() {
+func (s *shareGroups) onFetch(f *shareFetch) {
+	if !s.serves() {
 		f.reply <- wire.ShareFetched{Err: errUnconfirmed, Leader: wire.NoHint}
 		return
 	}
@@ -145,45 +170,45 @@ func (r *replicaActor) onShareFetch(f *shareFetch) {
 		f.reply <- wire.ShareFetched{Leader: wire.NoHint}
 		return
 	}
-	w := r.shares[f.Group]
+	w := s.windows[f.Group]
 	if w == nil {
-		if len(r.shares) >= maxShareWindows {
-			err := wire.Errorf(wire.ThrottlingQuotaExceeded, "%d share groups read the partition already", len(r.shares))
+		if len(s.windows) >= maxShareWindows {
+			err := wire.Errorf(wire.ThrottlingQuotaExceeded, "%d share groups read the partition already", len(s.windows))
 			f.reply <- wire.ShareFetched{Err: err, Leader: wire.NoHint}
 			return
 		}
-		w = r.newShare(f.ShareKey)
+		w = s.open(f.ShareKey)
 	}
-	w.used = r.sys.Now()
+	w.used = s.sys.Now()
 	w.queue = append(w.queue, f)
 	if w.rules != nil {
-		r.serveShare(w)
+		s.serveQueue(w)
 	}
-	if !w.reading { // otherwise onShareRead calls runShare, which stores acknowledgements and deliveries in one write
-		r.runShare(w)
+	if !w.reading { // otherwise onRead calls perform, which stores acknowledgements and deliveries in one write
+		s.perform(w)
 	}
 }
 
-func (r *replicaActor) onShareAck(a *shareAck) {
-	w := r.shares[a.Group]
+func (s *shareGroups) onAck(a *shareAck) {
+	w := s.windows[a.Group]
 	switch {
-	case !r.serves():
+	case !s.serves():
 		a.reply <- errUnconfirmed
 	case w != nil && w.rules != nil:
-		w.used = r.sys.Now()
-		r.configureShare(w)
-		r.lastShareCall++
-		w.calls[r.lastShareCall] = shareCall{ack: a}
-		w.rules.Acknowledge(r.lastShareCall, a.Member, a.List, r.sys.Now())
+		w.used = s.sys.Now()
+		s.configure(w)
+		s.lastCall++
+		w.calls[s.lastCall] = shareCall{ack: a}
+		w.rules.Acknowledge(s.lastCall, a.Member, a.List, s.sys.Now())
 		if a.Release {
-			w.rules.Release(a.Member, r.sys.Now())
+			w.rules.Release(a.Member, s.sys.Now())
 		}
 		if a.Fetches {
-			// A ShareFetch of the member follows at once, and calls runShare. If it is lost, the shareTick calls runShare.
+			// A ShareFetch of the member follows at once, and calls perform. If it is lost, the shareTick calls perform.
 			w.deadline.Set(w.used)
 			return
 		}
-		r.runShare(w)
+		s.perform(w)
 	case len(a.List) == 0:
 		a.reply <- nil
 	default: // the member got its records before this replica began to lead
@@ -191,80 +216,80 @@ func (r *replicaActor) onShareAck(a *shareAck) {
 	}
 }
 
-func (r *replicaActor) onShareCancel(msg *shareCancel) {
-	w := r.shares[msg.fetch.Group]
+func (s *shareGroups) onCancel(msg *shareCancel) {
+	w := s.windows[msg.fetch.Group]
 	if w == nil {
 		return
 	}
 	if i := slices.Index(w.queue, msg.fetch); i > 0 || i == 0 && !w.reading {
 		w.queue = slices.Delete(w.queue, i, i+1)
-		r.replyNothing(w, msg.fetch)
+		s.replyNothing(w, msg.fetch)
 		return
 	}
 	for call, c := range w.calls {
 		if c.read != nil && c.read.fetch == msg.fetch {
 			delete(w.calls, call)
-			w.rules.Cancel(call, r.sys.Now())
+			w.rules.Cancel(call, s.sys.Now())
 			c.read.records.Release()
-			r.replyNothing(w, msg.fetch)
-			r.runShare(w)
+			s.replyNothing(w, msg.fetch)
+			s.perform(w)
 			return
 		}
 	}
 }
 
-// runShare carries out the effects of a window, and then serves the requests that wait in its queue.
-func (r *replicaActor) runShare(w *shareWindow) {
+// perform carries out the effects of a window, and then serves the requests that wait in its queue.
+func (s *shareGroups) perform(w *shareWindow) {
 	if w.rules == nil {
 		return
 	}
-	e := w.rules.Effects(r.sys.Now())
+	e := w.rules.Effects(s.sys.Now())
 	if e.Write != nil {
-		r.writeShare(w, e.Write)
+		s.writeState(w, e.Write)
 	}
 	if e.Check != nil {
-		r.checkShare(w, e.Check)
+		s.checkState(w, e.Check)
 	}
 	for i := range e.Answers {
-		r.answerShare(w, &e.Answers[i])
+		s.answer(w, &e.Answers[i])
 	}
 	if len(e.Dead) > 0 {
-		r.copyDead(w, e.Dead)
+		s.copyDead(w, e.Dead)
 	}
 	if len(e.Lost) > 0 {
-		r.loseDead(w, e.Lost)
+		s.loseDead(w, e.Lost)
 	}
 	if e.Closed != nil {
-		r.reopenShare(w)
+		s.reopen(w)
 		return
 	}
 	w.deadline.Set(e.Deadline)
-	r.serveShare(w)
+	s.serveQueue(w)
 }
 
-// serveShare reads the log for the next request in the queue. If the group can get no records at the moment, serveShare answers all requests.
-func (r *replicaActor) serveShare(w *shareWindow) {
+// serveQueue reads the log for the next request in the queue. If the group can get no records at the moment, serveQueue answers all requests.
+func (s *shareGroups) serveQueue(w *shareWindow) {
 	if w.reading {
 		return
 	}
-	r.configureShare(w)
-	from, limit, ready := r.nextShared(w)
+	s.configure(w)
+	from, limit, ready := s.nextRange(w)
 	switch {
 	case len(w.queue) == 0 && ready && (w.barren.from != from || w.barren.limit != limit):
 		w.parking.First()
 	case len(w.queue) == 0:
 	case !ready:
 		for _, f := range w.queue {
-			r.replyNothing(w, f)
+			s.replyNothing(w, f)
 		}
 		clear(w.queue)
 		w.queue = w.queue[:0]
 	default:
 		w.reading = true
 		read := &shareRead{window: w, fetch: w.queue[0], from: from, limit: limit}
-		log, isolation, self, send := r.partitions.history(r.partition, r.log), w.config.isolation, r.self, r.sys.Send
-		delays := shareDelays{header: w.config.delay, known: w.rules.DelaysKnown(), now: r.sys.Now(), memory: r.partitions.Memory.Work}
-		r.sys.Go(func() {
+		log, isolation, self, send := s.partitions.history(s.partition, s.log), w.config.isolation, s.self, s.sys.Send
+		delays := shareDelays{header: w.config.delay, known: w.rules.DelaysKnown(), now: s.sys.Now(), memory: s.partitions.Memory.Work}
+		s.sys.Go(func() {
 			read.read(log, isolation)
 			read.skipCompacted(delays.memory)
 			delays.find(read)
@@ -273,35 +298,35 @@ func (r *replicaActor) serveShare(w *shareWindow) {
 	}
 }
 
-// configureShare applies the settings of the group if they may have changed.
-func (r *replicaActor) configureShare(w *shareWindow) {
-	if image := r.sys.Image.Load(); image != w.image {
+// configure applies the settings of the group if they may have changed.
+func (s *shareGroups) configure(w *shareWindow) {
+	if image := s.sys.Image.Load(); image != w.image {
 		w.image, w.config = image, shareConfigOf(image, w.key.Group)
 		w.rules.Configure(w.config.Config)
 	}
 }
 
-// nextShared returns the offset of the next records for a group, and the end of the records that the group may get. It returns false if the
+// nextRange returns the offset of the next records for a group, and the end of the records that the group may get. It returns false if the
 // group can get none of them at the moment.
-func (r *replicaActor) nextShared(w *shareWindow) (from, limit wire.Offset, ready bool) {
-	view := r.partition.view.Load()
+func (s *shareGroups) nextRange(w *shareWindow) (from, limit wire.Offset, ready bool) {
+	view := s.partition.view.Load()
 	limit = readableEnd(w.config.isolation, view.HighWatermark, view.LastStable)
-	from, ready = w.rules.Next(r.sys.Now())
+	from, ready = w.rules.Next(s.sys.Now())
 	return from, limit, ready && from < limit
 }
 
-func (r *replicaActor) onShareRead(read *shareRead) {
+func (s *shareGroups) onRead(read *shareRead) {
 	w := read.window
-	if !r.has(w) {
+	if !s.has(w) {
 		read.records.Release()
 		return // the request got its reply earlier, when the window was closed
 	}
 	w.reading = false
 	w.queue = slices.Delete(w.queue, 0, 1)
 	switch code := wire.Code(read.err); {
-	case code == wire.OffsetOutOfRange && read.from < r.logStart():
+	case code == wire.OffsetOutOfRange && read.from < s.logStart():
 		w.queue = slices.Insert(w.queue, 0, read.fetch) // records were deleted meanwhile
-		w.rules.DropBelow(r.logStart())
+		w.rules.DropBelow(s.logStart())
 	case wire.PendingIn(read.err) != nil:
 		if read.fetch.Await != nil {
 			wire.PendingIn(read.err).Park(read.fetch.Await)
@@ -310,18 +335,18 @@ func (r *replicaActor) onShareRead(read *shareRead) {
 	case read.err != nil:
 		read.fetch.reply <- wire.ShareFetched{Err: read.err, Leader: wire.NoHint}
 	default:
-		r.lastShareCall++
-		w.calls[r.lastShareCall] = shareCall{read: read}
+		s.lastCall++
+		w.calls[s.lastCall] = shareCall{read: read}
 		w.rules.Acquire(&share.Fetch{
-			Call: r.lastShareCall, Member: read.fetch.Member, From: read.from, Batches: read.batches, Limit: read.limit,
+			Call: s.lastCall, Member: read.fetch.Member, From: read.from, Batches: read.batches, Limit: read.limit,
 			Records: read.fetch.Records, Exact: read.fetch.Exact, Unit: read.fetch.Unit, Delayed: read.delayed,
-		}, r.sys.Now())
+		}, s.sys.Now())
 	}
-	r.runShare(w)
+	s.perform(w)
 }
 
-// answerShare passes an answer of the rules to the member.
-func (r *replicaActor) answerShare(w *shareWindow, a *share.Answer) {
+// answer passes an answer of the rules to the member.
+func (s *shareGroups) answer(w *shareWindow, a *share.Answer) {
 	call, waits := w.calls[a.Call]
 	delete(w.calls, a.Call)
 	switch {
@@ -333,62 +358,65 @@ func (r *replicaActor) answerShare(w *shareWindow, a *share.Answer) {
 		call.read.fetch.reply <- wire.ShareFetched{Err: a.Err, Leader: wire.NoHint}
 	case len(a.Acquired) > 0:
 		records := call.read.cut(a.Acquired)
-		records.Sent = &r.partition.appended.clients
+		records.Sent = &s.partition.appended.clients
 		call.read.fetch.reply <- wire.ShareFetched{Records: records, Acquired: a.Acquired, Leader: wire.NoHint}
 	default: // none of these batches is for the group, but there may be more
 		call.read.records.Release()
-		if next, _, ready := r.nextShared(w); ready && next > call.read.from {
+		if next, _, ready := s.nextRange(w); ready && next > call.read.from {
 			w.queue = append(w.queue, call.read.fetch)
 			return
 		}
 		w.barren.from, w.barren.limit = call.read.from, call.read.limit
-		r.replyNothing(w, call.read.fetch)
+		s.replyNothing(w, call.read.fetch)
 	}
 }
 
 // replyNothing sends a reply without records to the member. From then on, further records can wake the request.
-func (r *replicaActor) replyNothing(w *shareWindow, f *shareFetch) {
+func (s *shareGroups) replyNothing(w *shareWindow, f *shareFetch) {
 	if f.Await != nil {
 		w.parking.Enter(f.Await, 0)
 	}
 	f.reply <- wire.ShareFetched{Leader: wire.NoHint}
 }
 
-// sharesMoved is called when the offsets of the partition have changed.
-func (r *replicaActor) sharesMoved() {
-	for _, w := range r.shares {
+// offsetsMoved is called when the offsets of the partition have changed.
+func (s *shareGroups) offsetsMoved() {
+	if len(s.windows) == 0 { // the usual case, and cheaper than a loop over an empty map
+		return
+	}
+	for _, w := range s.windows {
 		if w.rules != nil {
-			w.rules.DropBelow(r.logStart())
-			r.runShare(w)
+			w.rules.DropBelow(s.logStart())
+			s.perform(w)
 		}
 	}
 }
 
-// expireShares removes the windows that no member uses. Their states are still in __share_group_state. A window stays while dead letters have to be
+// expire removes the windows that no member uses. Their states are still in __share_group_state. A window stays while dead letters have to be
 // copied. It also stays while members have locks, which can last longer than shareWindowIdle.
-func (r *replicaActor) expireShares() {
-	for _, w := range r.shares {
+func (s *shareGroups) expire() {
+	for _, w := range s.windows {
 		if w.rules != nil {
 			if f := w.rules.Figures(); f.Dying+f.Acquired > 0 {
 				continue
 			}
 		}
-		if len(w.queue) == 0 && len(w.calls) == 0 && r.sys.Now().Sub(w.used) > shareWindowIdle {
-			r.removeShare(w)
+		if len(w.queue) == 0 && len(w.calls) == 0 && s.sys.Now().Sub(w.used) > shareWindowIdle {
+			s.remove(w)
 		}
 	}
 }
 
-func (r *replicaActor) removeShare(w *shareWindow) {
-	delete(r.shares, w.key.Group)
+func (s *shareGroups) remove(w *shareWindow) {
+	delete(s.windows, w.key.Group)
 	w.deadline.Stop()
 	w.parking.All()
 }
 
-// leaveShares answers all requests of share groups, because this replica no longer leads.
-func (r *replicaActor) leaveShares(next wire.LeaderHint) {
-	for _, w := range r.shares {
-		r.removeShare(w)
+// leave answers all requests of share groups, because this replica no longer leads.
+func (s *shareGroups) leave(next wire.LeaderHint) {
+	for _, w := range s.windows {
+		s.remove(w)
 		for _, f := range w.queue {
 			f.reply <- wire.ShareFetched{Err: wire.NotLeaderOrFollower, Leader: next}
 		}
