@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Objection says why an operator should change a setting of a broker. See node.Objection for its fields.
+// Objection says why an operator should change a setting of a broker. See config.Objection for its fields.
 type Objection struct {
 	Key, Problem, Remedy string
 	Refusal              bool

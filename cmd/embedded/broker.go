@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
@@ -19,7 +20,7 @@ import (
 type Broker struct {
 	cluster *Cluster
 	id      int
-	cfg     node.Config
+	cfg     config.Config
 	log     *slog.Logger
 	ports   atomic.Pointer[ports]
 	disk    brokerDisk
@@ -72,7 +73,7 @@ func (b *Broker) assignPorts(ctx context.Context) error {
 		return err
 	}
 	b.ports.Store(&ports{clients: clients, peers: peers, former: b.ports.Load()})
-	b.cfg.Listeners, b.cfg.Cluster = node.ListenAt(clients.address), peers.address
+	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(clients.address), peers.address
 	return nil
 }
 
@@ -87,7 +88,7 @@ func (b *Broker) Addr() string { return b.ports.Load().clients.address }
 func (b *Broker) AdminAddr() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.node == nil || b.cfg.Admin == node.AdminOff {
+	if b.node == nil || b.cfg.Admin == config.AdminOff {
 		return ""
 	}
 	return b.node.Ready().Admin

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -43,18 +43,18 @@ const keyNodeID = "node.id"
 
 // owned has the settings that users cannot change, because this package sets them. Each has a hint for the error message.
 var owned = map[string]string{
-	node.KeyData:             "set Config.Dir instead",
-	node.KeyListen:           "each broker listens at a free port, and Addrs returns the addresses",
-	node.KeyAdvertise:        "each broker listens at a free port, and Addrs returns the addresses",
-	node.KeyCluster:          "the brokers find each other without it",
-	node.KeyClusterAdvertise: "the brokers find each other without it",
-	node.KeyJoin:             "the brokers find each other without it",
-	keyNodeID:                "the brokers have the ids 1, 2, 3, ...",
+	config.KeyData:             "set Config.Dir instead",
+	config.KeyListen:           "each broker listens at a free port, and Addrs returns the addresses",
+	config.KeyAdvertise:        "each broker listens at a free port, and Addrs returns the addresses",
+	config.KeyCluster:          "the brokers find each other without it",
+	config.KeyClusterAdvertise: "the brokers find each other without it",
+	config.KeyJoin:             "the brokers find each other without it",
+	keyNodeID:                  "the brokers have the ids 1, 2, 3, ...",
 }
 
 // defaults has the settings whose defaults differ from those of the command "troupe broker".
 var defaults = map[string]string{
-	node.KeyAdmin:                      node.AdminOff,
+	config.KeyAdmin:                    config.AdminOff,
 	"group.initial.rebalance.delay.ms": "0", // a group in a test does not wait three seconds for more members
 }
 
@@ -197,24 +197,24 @@ func (c *Cluster) hasMajority() bool {
 }
 
 // settingsOf returns the configuration of a broker, or an error that names the wrong settings.
-func settingsOf(id int, cfg Config) (node.Config, error) {
-	var settings []node.Setting
+func settingsOf(id int, cfg Config) (config.Config, error) {
+	var settings []config.Setting
 	for _, layer := range []map[string]string{defaults, cfg.Settings, cfg.BrokerSettings[id]} { // the last setting of a key counts
 		for _, key := range slices.Sorted(maps.Keys(layer)) {
-			settings = append(settings, node.Setting{Key: key, Value: layer[key], Origin: "setting " + key})
+			settings = append(settings, config.Setting{Key: key, Value: layer[key], Origin: "setting " + key})
 		}
 	}
-	config, err := node.LoadConfig(node.Sources{Flags: settings})
+	loaded, err := config.Load(config.Sources{Flags: settings})
 	if err != nil {
-		return node.Config{}, err
+		return config.Config{}, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(owned)) {
-		if _, set := config.Static[key]; set {
-			return node.Config{}, fmt.Errorf("setting %s cannot be changed: %s", key, owned[key])
+		if _, set := loaded.Static[key]; set {
+			return config.Config{}, fmt.Errorf("setting %s cannot be changed: %s", key, owned[key])
 		}
 	}
-	config.Static[keyNodeID] = strconv.Itoa(id)
-	return config, nil
+	loaded.Static[keyNodeID] = strconv.Itoa(id)
+	return loaded, nil
 }
 
 // directoryOf returns the directory for the data of a broker.
@@ -267,10 +267,10 @@ func (c *Cluster) Brokers() []*Broker { return slices.Clone(c.brokers) }
 func (c *Cluster) CreateTopic(name string, partitions int, configs ...string) {
 	c.t.Helper()
 	topic := wire.NewTopic{Name: name, Partitions: int32(min(partitions, 1<<30)), ReplicationFactor: -1}
-	for _, config := range configs {
-		key, value, found := strings.Cut(config, "=")
+	for _, setting := range configs {
+		key, value, found := strings.Cut(setting, "=")
 		if !found {
-			c.fail("create topic %s: %q is not a setting: write KEY=VALUE", name, config)
+			c.fail("create topic %s: %q is not a setting: write KEY=VALUE", name, setting)
 		}
 		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: key, Value: &value})
 	}

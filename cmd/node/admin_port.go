@@ -4,77 +4,29 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
-	"strings"
 
-	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/console"
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// AdminSecurity has the settings for the encryption of the admin port, and for its login.
-type AdminSecurity struct {
-	TLS        *certs.Config // nil without TLS
-	Monitoring bool          // the probes and the metrics need a login, as the console does (admin.monitoring.login)
-
-	AllowedHosts string // host names that the console accepts, separated by commas; "" for no list
-	Probes       string // host:port that answers probes without TLS and login; "" for no such port
-}
-
-const (
-	keyMonitoringLogin = "admin.monitoring.login"
-	keyAllowedHosts    = "admin.allowed.hosts"
-	httpsScheme        = "https://"
-)
-
-// adminAddress returns the host and the port in a value of KeyAdmin.
-func adminAddress(value string) string {
-	return strings.TrimRight(strings.TrimPrefix(strings.ToLower(value), httpsScheme), "/")
-}
-
-// adminTLS returns the certificates of the admin port, or nil if its address does not begin with https://.
-func (r reader) adminTLS(settings map[string]Setting) (*certs.Config, error) {
-	setting := settings[KeyAdmin]
-	if !strings.HasPrefix(strings.ToLower(setting.Value), httpsScheme) {
-		return nil, nil //nolint:nilnil // nil stands for no encryption
-	}
-	l := Listener{Name: console.Listener, Protocol: wire.ProtocolSSL}
-	if err := r.secure(&l, settings); err != nil {
-		return nil, fmt.Errorf("%s: %w", setting.Origin, err)
-	}
-	return l.TLS, nil
-}
-
-// setAllowedHosts is the function ownKey.set of keyAllowedHosts.
-func setAllowedHosts(c *Config, value string, _ reader) error {
-	hosts := slices.DeleteFunc(splitList(value), func(host string) bool { return host == "" })
-	for _, host := range hosts {
-		if err := console.ValidateHost(host); err != nil {
-			return err
-		}
-	}
-	c.AdminSecurity.AllowedHosts = strings.Join(hosts, ",")
-	return nil
-}
-
 func (n *Node) startConsole(ctx context.Context) error {
 	cfg := console.DefaultConfig()
-	cfg.InSync, cfg.AllowedHosts = n.newInSyncCheck(), splitList(n.cfg.AdminSecurity.AllowedHosts)
+	cfg.InSync, cfg.AllowedHosts = n.newInSyncCheck(), settings.SplitList(n.cfg.AdminSecurity.AllowedHosts)
 	if err := n.startProbes(ctx, cfg); err != nil || n.admin == nil {
 		return err
 	}
 	cfg.Version, cfg.Kill, cfg.Faults, cfg.Now = n.opts.Version, n.kill, n.opts.Faults, n.opts.Now
-	cfg.Authorizer, cfg.Monitoring, cfg.Audit = n.cfg.authorizes(), n.cfg.AdminSecurity.Monitoring, n.auditLog()
+	cfg.Authorizer, cfg.Monitoring, cfg.Audit = n.cfg.Authorizes(), n.cfg.AdminSecurity.Monitoring, n.auditLog()
 	cfg.Warnings = n.warnings
 	var err error
-	if cfg.ChaosToken, err = n.cfg.chaosToken(); err != nil {
+	if cfg.ChaosToken, err = n.cfg.ChaosToken(); err != nil {
 		return err
 	}
-	if n.cfg.registry != nil {
-		if cfg.Registry, err = n.openRegistry(n.cfg.registry); err != nil {
-			return err
-		}
+	if cfg.Registry, err = n.cfg.OpenRegistry(n.opts.Now, n.log); err != nil {
+		return err
 	}
 	cfg.Logins, err = sasl.NewServer(sasl.Config{Mechanisms: []string{sasl.Plain}, Users: n.passwords(), RefusalDelay: sasl.DefaultRefusalDelay})
 	if err != nil {
@@ -84,7 +36,7 @@ func (n *Node) startConsole(ctx context.Context) error {
 	if n.cfg.AdminSecurity.TLS != nil {
 		certificates, err := n.openCertificates(console.Listener, *n.cfg.AdminSecurity.TLS)
 		if err != nil {
-			return fmt.Errorf("%s: %w", KeyAdmin, err)
+			return fmt.Errorf("%s: %w", config.KeyAdmin, err)
 		}
 		cfg.Certified = certificates.Principal
 		listener = tlsListener{listener, certificates}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -20,8 +21,8 @@ func TestAdminPortShowsMirrorAlsoWhileSourceIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitAdminText(t, to, "/mirrors", "This cluster has no mirror.")
-	config := wire.MirrorConfig{Name: "old", Source: []string{from.Ready().Kafka}}
-	if _, err := to.broker.CreateMirror(t.Context(), wire.CreateMirror{MirrorConfig: config}); err != nil {
+	mirror := wire.MirrorConfig{Name: "old", Source: []string{from.Ready().Kafka}}
+	if _, err := to.broker.CreateMirror(t.Context(), wire.CreateMirror{MirrorConfig: mirror}); err != nil {
 		t.Fatal(err)
 	}
 	awaitAdminText(t, to, "/mirrors", "The mirror follows its source.")
@@ -44,7 +45,7 @@ func TestAdminPortShowsMirrorAlsoWhileSourceIsDown(t *testing.T) {
 func startWithAdminPort(t *testing.T) *Node {
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
-	cfg := DefaultConfig()
+	cfg := config.Default()
 	cfg.Data, cfg.Listeners[0].Address, cfg.Cluster, cfg.Admin = []string{"/a"}, anyPort, anyPort, anyPort
 	n, err := Start(t.Context(), cfg, Options{FS: crashfs.New()})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cluster/access"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
 	"github.com/troupe-mq/troupe/wire/rights"
@@ -21,7 +22,7 @@ import (
 
 func TestAdminPortServesHTTPS(t *testing.T) {
 	authority := newAuthority(t)
-	cfg, err := LoadConfig(Sources{Flags: []Setting{
+	cfg, err := config.Load(config.Sources{Flags: []config.Setting{
 		{Key: "admin", Value: "https://127.0.0.1:0/", Origin: "--admin"}, {Key: "listener.name.admin.ssl.keystore.location", Value: authority.brokerFile("127.0.0.1")},
 	}})
 	if err != nil {
@@ -60,7 +61,7 @@ func TestAdminPortServesHTTPS(t *testing.T) {
 }
 
 func TestAdminPortWithHTTPSNeedsCertificate(t *testing.T) {
-	_, err := LoadConfig(Sources{Flags: []Setting{{Key: "admin", Value: "https://127.0.0.1:0", Origin: "--admin"}}})
+	_, err := config.Load(config.Sources{Flags: []config.Setting{{Key: "admin", Value: "https://127.0.0.1:0", Origin: "--admin"}}})
 	if err == nil || !strings.Contains(err.Error(), "--admin: ") || !strings.Contains(err.Error(), "ssl.keystore.location") {
 		t.Errorf("error without a certificate = %v, want one with the flag and the missing setting", err)
 	}
@@ -75,8 +76,8 @@ func (closedView) Access() wire.Access { return &access.Policy{Rules: new(access
 func TestAuditLogHasRequestsToAdminPortDuringStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		n := &Node{cfg: DefaultConfig(), log: slog.New(slog.NewTextHandler(&out, nil))}
-		n.cfg.Static[KeyAuthorizer] = StandardAuthorizer
+		n := &Node{cfg: config.Default(), log: slog.New(slog.NewTextHandler(&out, nil))}
+		n.cfg.Static[config.KeyAuthorizer] = config.StandardAuthorizer
 		n.life, n.end = context.WithCancel(t.Context())
 		client := rights.Client{
 			View: closedView{}, Caller: &wire.Caller{Principal: wire.Anonymous, Listener: console.Listener}, Action: rights.SeeConsole, Log: n.auditLog(),

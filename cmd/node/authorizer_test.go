@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -24,7 +25,7 @@ import (
 func authorizing(t *testing.T, disk *crashfs.FS, superUser string) (n *node.Node, stop func() string) {
 	t.Helper()
 	cfg := localConfig("/a")
-	cfg.Static["authorizer.class.name"] = node.StandardAuthorizer
+	cfg.Static["authorizer.class.name"] = config.StandardAuthorizer
 	cfg.Static["super.users"] = superUser
 	cfg.Admin = "127.0.0.1:0"
 	log := new(journal)
@@ -168,7 +169,7 @@ func TestBrokerWarnsIfOnlyOtherBrokersHaveAuthorizer(t *testing.T) {
 	first := startBroker(t, crashfs.New())
 	log := new(journal)
 	cfg := joining(first.Ready().Cluster)
-	cfg.Static["authorizer.class.name"] = node.StandardAuthorizer
+	cfg.Static["authorizer.class.name"] = config.StandardAuthorizer
 	cfg.Static["super.users"] = "User:admin"
 	second, err := node.Start(t.Context(), cfg, node.Options{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(log, nil))})
 	if err != nil {

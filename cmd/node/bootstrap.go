@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/bootstrap"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -68,8 +69,8 @@ func (n *Node) joinCluster(ctx context.Context) error {
 				return fmt.Errorf("join cluster %s: %w", d.ClusterID, err)
 			}
 			why = "the cluster does not register this broker yet: " + wire.Sentence(err)
-			if _, set := n.cfg.nodeID(); set && errors.Is(err, wire.DuplicateBrokerRegistration) {
-				why += "; if another running broker has the id of this broker, configure a different " + keyNodeID
+			if _, set := n.cfg.NodeID(); set && errors.Is(err, wire.DuplicateBrokerRegistration) {
+				why += "; if another running broker has the id of this broker, configure a different " + config.KeyNodeID
 			}
 		case bootstrap.Wait:
 			// AnyPort means that no setting names a cluster port, as in the configuration of a Kafka broker without the controller role. The --join
@@ -213,10 +214,7 @@ func (n *Node) brokers() []wire.Member {
 // foundCluster creates a new cluster with this broker as its founder. It saves the id of the cluster before the metadata log is created. If the
 // broker is interrupted, its next start continues with the same id.
 func (n *Node) foundCluster() (err error) {
-	if n.founding, err = n.cfg.founding(); err != nil {
-		return err
-	}
-	if err := n.cfg.addScramUsers(&n.founding); err != nil {
+	if n.founding, err = n.cfg.Founding(); err != nil {
 		return err
 	}
 	identity := n.dirs[0].Identity()

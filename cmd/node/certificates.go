@@ -1,16 +1,12 @@
 package node
 
 import (
-	"os"
-	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/wire/certs"
-	"github.com/troupe-mq/troupe/wire/console"
 )
 
 // openCertificates reads the certificates of a listener, and registers metrics about them. Until the broker stops, a background
@@ -77,24 +73,4 @@ func (w *watchedSources) warnings() []string {
 		ports = append(ports, doctor.PortConcerns{Port: s.port, Concerns: s.Concerns()})
 	}
 	return doctor.CertificateWarnings(ports)
-}
-
-// CertificateConcerns reads the certificates that a configuration names, for a broker that may not run. It skips the
-// listeners if stores were changed at run time, because the broker may no longer use the configured ones.
-func (c Config) CertificateConcerns(now func() time.Time) (ports []doctor.PortConcerns) {
-	check := func(port string, cfg *certs.Config) {
-		if cfg != nil {
-			ports = append(ports, doctor.PortConcerns{Port: port, Concerns: cfg.Concerns(now)})
-		}
-	}
-	if _, err := os.Stat(filepath.Join(c.Data[0], storesFile)); err != nil {
-		for i := range c.Listeners {
-			check(c.Listeners[i].Name, c.Listeners[i].TLS)
-		}
-		check(console.Listener, c.AdminSecurity.TLS)
-	}
-	if cfg, ok := c.clusterCertificates(); ok {
-		check("cluster", &cfg)
-	}
-	return ports
 }

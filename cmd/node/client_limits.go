@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -129,10 +130,10 @@ func (l *portLimits) leave(host string) {
 
 // configure changes the limits while connections are open. If the overrides have changed, it returns the host names
 // in the overrides, with their limits. The caller must pass them to find, which looks up their addresses.
-func (l *clientLimits) configure(c Config) (hosts map[string]int) {
+func (l *clientLimits) configure(c config.Config) (hosts map[string]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.perHost, l.rate.perSecond = int(c.number(settings.KeyPerIP)), c.number(settings.KeyCreationRate)
+	l.perHost, l.rate.perSecond = int(c.Number(settings.KeyPerIP)), c.Number(settings.KeyCreationRate)
 	if l.overrides == c.Static[settings.KeyPerIPOverrides] {
 		return nil
 	}
@@ -202,7 +203,7 @@ func (l *clientLimits) override(overrides string, addresses []netip.Addr, limit 
 }
 
 // limitClients applies the limits of a configuration.
-func (n *Node) limitClients(c Config) {
+func (n *Node) limitClients(c config.Config) {
 	if hosts := n.limits.configure(c); len(hosts) > 0 {
 		n.tasks.Go(func() { n.limits.find(n.life, c.Static[settings.KeyPerIPOverrides], hosts, n.log) })
 	}

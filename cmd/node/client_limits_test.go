@@ -12,13 +12,14 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
 func newLimits(t *testing.T, settings ...string) *clientLimits {
 	t.Helper()
-	c := DefaultConfig()
+	c := config.Default()
 	for i := 0; i < len(settings); i += 2 {
 		c.Static[settings[i]] = settings[i+1]
 	}
@@ -31,7 +32,7 @@ func newLimits(t *testing.T, settings ...string) *clientLimits {
 
 func TestLimitOfHostAppliesOnceItsAddressIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, c := newLimits(t), DefaultConfig()
+		l, c := newLimits(t), config.Default()
 		c.Static[settings.KeyPerIPOverrides] = "till:1"
 		failures := 2
 		l.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
@@ -50,12 +51,12 @@ func TestLimitOfHostAppliesOnceItsAddressIsFound(t *testing.T) {
 
 func TestLookupOfHostEndsWhenLimitIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, c := newLimits(t), DefaultConfig()
+		l, c := newLimits(t), config.Default()
 		c.Static[settings.KeyPerIPOverrides] = "till:1"
 		lookups := 0
 		l.lookup = func(context.Context, string, string) ([]netip.Addr, error) {
 			if lookups++; lookups == 3 {
-				l.configure(DefaultConfig())
+				l.configure(config.Default())
 			}
 			return nil, errors.New("no such host")
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/kafka"
@@ -19,7 +20,7 @@ const clientPatience = 2 * time.Second
 
 // clientPort is a bound listener for clients.
 type clientPort struct {
-	Listener
+	config.Listener
 
 	certificates *certs.Source // nil without TLS
 	logins       *sasl.Server  // nil without SASL
@@ -28,9 +29,9 @@ type clientPort struct {
 	mux          *mux
 }
 
-// newEndpoint sets p.endpoint to the address that clients connect to: see reachableAddress.
+// newEndpoint sets p.endpoint to the address that clients connect to: see config.ReachableAddress.
 func (p *clientPort) newEndpoint() error {
-	host, port, err := reachableAddress(p.Address, p.Advertise, p.socket.Addr(), net.InterfaceAddrs)
+	host, port, err := config.ReachableAddress(p.Address, p.Advertise, p.socket.Addr(), net.InterfaceAddrs)
 	p.endpoint = wire.Endpoint{Listener: p.Name, Protocol: p.Protocol, Host: host, Port: port}
 	return err
 }
@@ -74,12 +75,12 @@ func (n *Node) openClientPorts(context.Context) error {
 func (n *Node) wrongPort() *wrongPort {
 	s := &wrongPort{
 		clients: net.JoinHostPort(n.registration.Host, strconv.Itoa(int(n.registration.Port))),
-		brokers: n.clusterAddress, admin: AdminOff, tls: n.clusterTLS,
+		brokers: n.clusterAddress, admin: config.AdminOff, tls: n.clusterTLS,
 	}
 	if n.admin != nil {
 		s.admin = "http://" + n.admin.Addr().String()
 		if n.cfg.AdminSecurity.TLS != nil {
-			s.admin = httpsScheme + n.admin.Addr().String()
+			s.admin = "https://" + n.admin.Addr().String()
 		}
 	}
 	return s
@@ -137,7 +138,7 @@ func (n *Node) serveNative(c net.Conn, caller wire.Caller, logins *sasl.Server) 
 }
 
 // openLogins returns the SASL server that authenticates the clients of a listener. It returns nil for a listener without SASL.
-func (n *Node) openLogins(l *Listener) (*sasl.Server, error) {
+func (n *Node) openLogins(l *config.Listener) (*sasl.Server, error) {
 	if l.SASL == nil {
 		return nil, nil //nolint:nilnil // nil stands for no authentication
 	}
@@ -152,7 +153,7 @@ func (n *Node) openLogins(l *Listener) (*sasl.Server, error) {
 	if l.SASL.KeysTLS != nil {
 		source, err := certs.Open(*l.SASL.KeysTLS, n.opts.Now, log)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", keyJAAS, err)
+			return nil, fmt.Errorf("%s: %w", config.KeyJAAS, err)
 		}
 		n.watchCertificates("the identity provider of "+l.Name, source)
 		tokens.TLS = source.TLS

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -27,7 +28,7 @@ func TestStartingBrokerReturnsErrorToClients(t *testing.T) {
 	n := &Node{open: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
 	why := "no answer from broker1:7946"
 	n.status.Store(&why)
-	m := newMux(l, Listener{}, 100, n.serveKafka, n.serveNative, n.log)
+	m := newMux(l, config.Listener{}, 100, n.serveKafka, n.serveNative, n.log)
 	served := make(chan error, 1)
 	go func() { served <- m.serve() }()
 	defer func() {

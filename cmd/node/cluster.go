@@ -13,6 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/peer"
@@ -25,7 +26,7 @@ import (
 // identity.
 func (n *Node) openClusterPort(context.Context) error {
 	var err error
-	if cfg, ok := n.cfg.clusterCertificates(); ok {
+	if cfg, ok := n.cfg.ClusterCertificates(); ok {
 		certificates, err := n.openCertificates("cluster", cfg)
 		if err != nil {
 			return err
@@ -79,7 +80,7 @@ func (n *Node) newRegistration() (metadata.RegisterBroker, error) {
 		}
 		endpoints[i] = p.endpoint
 	}
-	main := endpoints[n.cfg.mainListener()]
+	main := endpoints[n.cfg.MainListener()]
 	metadata.SortEndpoints(endpoints)
 	directories := make([]metadata.DirectoryID, len(n.dirs))
 	var replaced []metadata.DirectoryID
@@ -95,14 +96,14 @@ func (n *Node) newRegistration() (metadata.RegisterBroker, error) {
 		boot = "" // unsynced data may be lost, so recovery must run as after a crash of the machine
 	}
 	id := wire.NoBroker
-	if configured, ok := n.cfg.nodeID(); ok {
+	if configured, ok := n.cfg.NodeID(); ok {
 		id = configured
 	}
 	return metadata.RegisterBroker{
 		MetadataVersion: metadata.LatestMetadataVersion,
 		ID:              id, Incarnation: n.incarnation, Directories: directories, Replaced: replaced,
 		Host: main.Host, Port: main.Port, Endpoints: endpoints,
-		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[keyRack], BootID: boot, Fenced: true, Starts: n.recordStart(),
+		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[config.KeyRack], BootID: boot, Fenced: true, Starts: n.recordStart(),
 	}, nil
 }
 
@@ -132,7 +133,7 @@ func (n *Node) connect(ctx context.Context) error {
 	cfg.Dial = n.opts.Dialer.Dial
 	cfg.Self = gossip.Member{
 		Broker: me.BrokerID, Directory: me.DirectoryID, Incarnation: n.incarnation,
-		RecoveryEpoch: me.RecoveryEpoch, Address: n.clusterAddress, Authorizer: n.cfg.authorizes(),
+		RecoveryEpoch: me.RecoveryEpoch, Address: n.clusterAddress, Authorizer: n.cfg.Authorizes(),
 	}
 	cfg.Advertise = n.gossipAddress(ctx)
 	cfg.Notify = n.onGossipEvent
@@ -150,16 +151,16 @@ func (n *Node) connect(ctx context.Context) error {
 // machine. This can happen in Kubernetes: the name of a pod may not resolve until the pod is ready, and the pod is not ready until the
 // broker serves clients.
 func (n *Node) gossipAddress(ctx context.Context) netip.AddrPort {
-	host, port, _ := splitAddress(n.clusterAddress) // valid, since AdvertisedCluster has built it
+	host, port, _ := config.SplitAddress(n.clusterAddress) // valid, since AdvertisedCluster has built it
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(ip.Unmap(), port)
 	}
 	ctx, cancel := context.WithTimeout(ctx, quickTimeout)
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	local, _ := net.InterfaceAddrs()                           // after an error, machineAddress returns 127.0.0.1
+	local, _ := net.InterfaceAddrs()                           // after an error, the machine's address is 127.0.0.1
 	bound, _ := netip.ParseAddrPort(n.cluster.Addr().String()) // valid, since AdvertisedCluster has parsed it
-	ip := announcedAddress(host, ips, bound.Addr(), local)
+	ip := config.AnnouncedAddress(host, ips, bound.Addr(), local)
 	switch {
 	case err != nil:
 		n.log.Warn("the advertised cluster address does not resolve yet; gossip announces an address of this machine", "address", n.clusterAddress, "err", err)
@@ -168,6 +169,13 @@ func (n *Node) gossipAddress(ctx context.Context) netip.AddrPort {
 			"address", n.clusterAddress, "announced", ip)
 	}
 	return netip.AddrPortFrom(ip, port)
+}
+
+// isBoundToLoopbackByName reports whether a port was given the name of the machine, but is bound to a loopback address.
+func isBoundToLoopbackByName(listen string, socket net.Addr) bool {
+	host, _, err := config.SplitAddress(listen)
+	bound, _ := netip.ParseAddrPort(socket.String()) // after an error, the address is not a loopback address
+	return err == nil && !config.IsWildcard(host) && !wire.IsLoopback(host) && bound.Addr().Unmap().IsLoopback()
 }
 
 // warnOfLoopbackNames warns of ports that other machines cannot reach, because /etc/hosts gives the name of this machine
@@ -179,9 +187,9 @@ func (n *Node) warnOfLoopbackNames() {
 				"bound", socket.String(), "remedy", "listen on 0.0.0.0 and advertise the name, or correct /etc/hosts")
 		}
 	}
-	warn(KeyCluster, n.cfg.Cluster, n.cluster.Addr())
+	warn(config.KeyCluster, n.cfg.Cluster, n.cluster.Addr())
 	for _, p := range n.clients {
-		warn(KeyListen, p.Address, p.socket.Addr())
+		warn(config.KeyListen, p.Address, p.socket.Addr())
 	}
 }
 

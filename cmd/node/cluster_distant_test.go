@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -84,7 +85,7 @@ func TestClusterWithTLSFormsAtLongRoundTrip(t *testing.T) {
 	t.Parallel()
 	const roundTrip = 600 * time.Millisecond
 	issue := node.NewBrokerCertificates(t)
-	opts, configs := make([]node.Options, 3), make([]node.Config, 3)
+	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	var list []string
 	for i := range opts {
 		listener, packets := bindCluster(t)

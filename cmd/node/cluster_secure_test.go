@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
@@ -34,7 +35,7 @@ func TestClusterWithTLSAcceptsOnlyCertificatesOfItsAuthority(t *testing.T) {
 	}
 	expectOneCluster(t, nodes...)
 
-	for name, files := range map[string]node.TLSFiles{"without a certificate": {}, "with a certificate of another authority": theirs("stranger")} {
+	for name, files := range map[string]config.TLSFiles{"without a certificate": {}, "with a certificate of another authority": theirs("stranger")} {
 		cfg := joining(nodes[0].Ready().Cluster)
 		cfg.ClusterTLS = files
 		// A refused broker tries again until it is stopped. The test stops the broker after the log message "waiting for a

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -73,7 +74,7 @@ func startBroker(t *testing.T, disk *crashfs.FS, join ...string) *node.Node {
 	return n
 }
 
-func joining(join ...string) node.Config {
+func joining(join ...string) config.Config {
 	cfg := localConfig("/a")
 	cfg.Join = join
 	return cfg
@@ -89,7 +90,7 @@ func stopBroker(t *testing.T, n *node.Node) {
 }
 
 // startAll starts several brokers at the same time and waits until all are ready.
-func startAll(t *testing.T, configs []node.Config, opts []node.Options) []*node.Node {
+func startAll(t *testing.T, configs []config.Config, opts []node.Options) []*node.Node {
 	t.Helper()
 	nodes, errs := make([]*node.Node, len(configs)), make([]error, len(configs))
 	var starting sync.WaitGroup
@@ -178,7 +179,7 @@ func TestBrokersStartedTogetherWithSameJoinListFormOneCluster(t *testing.T) {
 				opts[i].Cluster, opts[i].ClusterPackets = bindCluster(t)
 				list = append(list, opts[i].Cluster.Addr().String())
 			}
-			configs := []node.Config{joining(list...), joining(list[2], list[0], list[1]), joining(list[1], list[2], list[0])}
+			configs := []config.Config{joining(list...), joining(list[2], list[0], list[1]), joining(list[1], list[2], list[0])}
 			expectOneCluster(t, startAll(t, configs, opts)...)
 		})
 	}
@@ -220,7 +221,7 @@ func TestClusterFormsAgainWhenAllBrokersRestartOnOtherPorts(t *testing.T) {
 		stopBroker(t, n)
 	}
 	// The new address of the first broker is enough for all to find each other.
-	opts, configs := make([]node.Options, 3), make([]node.Config, 3)
+	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	for i := range opts {
 		opts[i], configs[i] = options(t, disks[i]), joining()
 	}
@@ -298,7 +299,7 @@ func TestWipedBrokerGetsItsIDBack(t *testing.T) {
 	expectOneCluster(t, first, second, lost)
 	stopBroker(t, lost)
 
-	restart := func(name string, cfg node.Config) {
+	restart := func(name string, cfg config.Config) {
 		t.Run(name, func(t *testing.T) {
 			again, err := node.Start(t.Context(), cfg, options(t, crashfs.New()))
 			if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -165,7 +166,7 @@ func TestAdminServerAnswersWhenMaxConnectionsIsReached(t *testing.T) {
 func TestConnectionsWithoutLoginDoNotBlockOtherHosts(t *testing.T) {
 	slow.Test(t)
 	cfg := withFirstUser(t)
-	cfg.Listeners[0].Protocol, cfg.Listeners[0].SASL = "SASL_PLAINTEXT", &node.SASL{Mechanisms: []string{"SCRAM-SHA-256"}}
+	cfg.Listeners[0].Protocol, cfg.Listeners[0].SASL = "SASL_PLAINTEXT", &config.SASL{Mechanisms: []string{"SCRAM-SHA-256"}}
 	cfg.Static["max.connections"] = "150"
 	n, err := node.Start(t.Context(), cfg, options(t, crashfs.New()))
 	if err != nil {

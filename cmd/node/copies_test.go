@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -81,7 +82,7 @@ func startOriginal(t *testing.T) *original {
 // start starts all brokers at their addresses.
 func (o *original) start(t *testing.T, join ...string) {
 	t.Helper()
-	configs, opts := make([]node.Config, len(o.disks)), make([]node.Options, len(o.disks))
+	configs, opts := make([]config.Config, len(o.disks)), make([]node.Options, len(o.disks))
 	for i := range configs {
 		configs[i], opts[i] = joining(join...), options(t, o.disks[i])
 		configs[i].Cluster = o.addresses[i]
@@ -242,7 +243,7 @@ func TestOriginalStartsBesideCopiesThatStartedFirst(t *testing.T) {
 	t.Parallel()
 	o := &original{}
 	o.disks, o.addresses = threeWithRecords(t)
-	opts, configs := make([]node.Options, 3), make([]node.Config, 3)
+	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	var disks []*crashfs.FS
 	var addresses []string
 	for i := range opts {

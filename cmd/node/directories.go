@@ -44,8 +44,8 @@ func (n *Node) openDirectories(context.Context) error {
 	metrics := storage.NewMetrics(n.registry)
 	cfg := storage.DefaultDirConfig()
 	cfg.Now, cfg.BootID, cfg.Metrics = n.opts.Now, n.opts.BootID, metrics
-	cfg.ReserveBytes = n.cfg.number("log.dir.reserve.bytes")
-	cfg.Cleaning = n.cfg.cleaning(n.opts.Memory)
+	cfg.ReserveBytes = n.cfg.Number("log.dir.reserve.bytes")
+	cfg.Cleaning = n.cfg.Cleaning(n.opts.Memory)
 	cfg.MaxOpenFiles, cfg.Work = n.files.segments, n.memory.Work
 	found, err := findDirectories(n.opts.FS, n.cfg.Data)
 	if err != nil {

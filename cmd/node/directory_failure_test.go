@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/faultfs"
@@ -206,8 +207,8 @@ func leaderless(t *testing.T, admin *kadm.Client) (topics []string) {
 
 func startOn(t *testing.T, disk *faultfs.FS, data ...string) (*node.Node, *kadm.Client) {
 	t.Helper()
-	cfg := node.DefaultConfig()
-	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = data, node.ListenAt("127.0.0.1:0"), "127.0.0.1:0", node.AdminOff
+	cfg := config.Default()
+	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = data, config.ListenAt("127.0.0.1:0"), "127.0.0.1:0", config.AdminOff
 	n, err := node.Start(t.Context(), cfg, node.Options{FS: disk})
 	if err != nil {
 		t.Fatal(err)

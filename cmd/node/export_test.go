@@ -3,10 +3,12 @@ package node
 import (
 	"crypto/tls"
 	"testing"
+
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // NewTLSListener returns a listener with TLS on any free port, and the configuration of its clients.
-func NewTLSListener(t *testing.T) (Listener, *tls.Config) {
+func NewTLSListener(t *testing.T) (config.Listener, *tls.Config) {
 	a := newAuthority(t)
 	l := a.listener("none")
 	l.Address = "127.0.0.1:0"
@@ -14,12 +16,12 @@ func NewTLSListener(t *testing.T) (Listener, *tls.Config) {
 }
 
 // NewBrokerCertificates creates an authority. It returns a function that issues certificates for brokers on this machine, as files.
-func NewBrokerCertificates(t *testing.T) (issue func(name string) TLSFiles) {
+func NewBrokerCertificates(t *testing.T) (issue func(name string) config.TLSFiles) {
 	a := newAuthority(t)
 	ca := writeConfig(t, "authority.pem", string(a.real.Certificate()))
-	return func(name string) TLSFiles {
+	return func(name string) config.TLSFiles {
 		issued := a.issue(name, "127.0.0.1")
-		return TLSFiles{Cert: writeConfig(t, name+".pem", string(issued.Certificate)), Key: writeConfig(t, name+".key", string(issued.Key)), CA: ca}
+		return config.TLSFiles{Cert: writeConfig(t, name+".pem", string(issued.Certificate)), Key: writeConfig(t, name+".key", string(issued.Key)), CA: ca}
 	}
 }
 

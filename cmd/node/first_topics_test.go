@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -15,7 +16,7 @@ import (
 // startWithVariables starts a broker on free ports with settings from the environment.
 func startWithVariables(t *testing.T, environ ...string) *node.Node {
 	t.Helper()
-	cfg, err := node.LoadConfig(node.Sources{
+	cfg, err := config.Load(config.Sources{
 		Environ: append(environ, "TROUPE_DATA=/a", "TROUPE_LISTEN=127.0.0.1:0", "TROUPE_CLUSTER=127.0.0.1:0", "TROUPE_ADMIN=off"),
 	})
 	if err != nil {
@@ -53,7 +54,7 @@ func TestBrokerResolvesNoReferenceOfClient(t *testing.T) {
 
 func TestKRaftFilesThatUsersBringFormOneCluster(t *testing.T) {
 	t.Parallel()
-	opts, configs := make([]node.Options, 3), make([]node.Config, 3)
+	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	var free []string // each address of the files, and its replacement
 	for i := range opts {
 		opts[i] = options(t, crashfs.New())
@@ -69,7 +70,7 @@ func TestKRaftFilesThatUsersBringFormOneCluster(t *testing.T) {
 		if err := os.WriteFile(file, []byte(strings.NewReplacer(free...).Replace(string(text))), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if configs[i], err = node.LoadConfig(node.Sources{File: file, Environ: []string{"TROUPE_ADMIN=off"}}); err != nil {
+		if configs[i], err = config.Load(config.Sources{File: file, Environ: []string{"TROUPE_ADMIN=off"}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -21,11 +22,11 @@ import (
 const firstPassword = "the first password"
 
 // withFirstUser returns the configuration of a broker that can found a cluster with the user "admin".
-func withFirstUser(t *testing.T, join ...string) node.Config {
+func withFirstUser(t *testing.T, join ...string) config.Config {
 	t.Helper()
 	cfg := joining(join...)
-	cfg.Static["authorizer.class.name"] = node.StandardAuthorizer
-	cfg.FirstUser = node.FirstUser{Name: "admin", PasswordFile: filepath.Join(t.TempDir(), "password")}
+	cfg.Static["authorizer.class.name"] = config.StandardAuthorizer
+	cfg.FirstUser = config.FirstUser{Name: "admin", PasswordFile: filepath.Join(t.TempDir(), "password")}
 	if err := os.WriteFile(cfg.FirstUser.PasswordFile, []byte(firstPassword+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -36,8 +37,8 @@ func withFirstUser(t *testing.T, join ...string) node.Config {
 func TestNewClusterNeedsNoOpenListener(t *testing.T) {
 	cfg := withFirstUser(t)
 	listener, tls := node.NewTLSListener(t)
-	listener.Protocol, listener.SASL = "SASL_SSL", &node.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
-	cfg.Listeners = []node.Listener{listener}
+	listener.Protocol, listener.SASL = "SASL_SSL", &config.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
+	cfg.Listeners = []config.Listener{listener}
 	disk, log := crashfs.New(), new(journal)
 	opts := node.Options{FS: disk, Logger: slog.New(slog.NewTextHandler(log, nil))}
 	n, err := node.Start(t.Context(), cfg, opts)
@@ -87,7 +88,7 @@ func TestNewClusterNeedsNoOpenListener(t *testing.T) {
 
 func TestBrokerWarnsThatNoClientCanLogIn(t *testing.T) {
 	cfg := joining()
-	cfg.Listeners[0].Protocol, cfg.Listeners[0].SASL = "SASL_PLAINTEXT", &node.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
+	cfg.Listeners[0].Protocol, cfg.Listeners[0].SASL = "SASL_PLAINTEXT", &config.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
 	cfg.Static["super.users"] = "User:admin"
 	log := new(journal)
 	n, err := node.Start(t.Context(), cfg, node.Options{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -104,7 +105,7 @@ func TestBrokerWarnsThatNoClientCanLogIn(t *testing.T) {
 func TestOnlyOneOfSeveralBrokersCreatesFirstUser(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
-	opts, configs := make([]node.Options, 3), make([]node.Config, 3)
+	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	var list []string
 	log := new(journal)
 	for i := range opts {
@@ -115,7 +116,7 @@ func TestOnlyOneOfSeveralBrokersCreatesFirstUser(t *testing.T) {
 	passwords := []string{"one", "two", "three"}
 	for i := range configs {
 		configs[i] = withFirstUser(t, list...)
-		configs[i].Listeners[0].Protocol, configs[i].Listeners[0].SASL = "SASL_PLAINTEXT", &node.SASL{Mechanisms: []string{"SCRAM-SHA-256"}}
+		configs[i].Listeners[0].Protocol, configs[i].Listeners[0].SASL = "SASL_PLAINTEXT", &config.SASL{Mechanisms: []string{"SCRAM-SHA-256"}}
 		if err := os.WriteFile(configs[i].FirstUser.PasswordFile, []byte(passwords[i]), 0o600); err != nil {
 			t.Fatal(err)
 		}

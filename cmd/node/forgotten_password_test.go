@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -22,7 +23,7 @@ func TestPageReplacesForgottenPasswordOfAdministrator(t *testing.T) {
 	usual := strings.Join([]string{
 		"log.dirs=/a", "listeners=SASL_SSL://127.0.0.1:0", "cluster.listener=127.0.0.1:0", "admin.listener=127.0.0.1:0",
 		"ssl.keystore.location=" + files.Cert + "," + files.Key, "sasl.enabled.mechanisms=SCRAM-SHA-512",
-		"authorizer.class.name=" + node.StandardAuthorizer,
+		"authorizer.class.name=" + config.StandardAuthorizer,
 		"first.user=admin", "first.user.password.file=" + withFirstUser(t).FirstUser.PasswordFile,
 	}, "\n") + "\n"
 	disk := crashfs.New()
@@ -33,7 +34,7 @@ func TestPageReplacesForgottenPasswordOfAdministrator(t *testing.T) {
 		if err := os.WriteFile(file, []byte(properties), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg, err := node.LoadConfig(node.Sources{File: file})
+		cfg, err := config.Load(config.Sources{File: file})
 		if err != nil {
 			t.Fatal(err)
 		}

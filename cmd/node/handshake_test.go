@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/sasl"
@@ -67,7 +68,7 @@ func (a authority) client(name string) *tls.Config {
 
 // listener returns a listener with TLS. The parameter "auth" is the value of ssl.client.auth, which says whether clients
 // need a certificate. The rules are the value of ssl.principal.mapping.rules.
-func (a authority) listener(auth string, rules ...string) Listener {
+func (a authority) listener(auth string, rules ...string) config.Listener {
 	a.t.Helper()
 	broker := a.issue("broker", "127.0.0.1")
 	cfg, err := certs.ParseListener(map[string]string{
@@ -78,11 +79,11 @@ func (a authority) listener(auth string, rules ...string) Listener {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return Listener{Name: "OUTSIDE", Protocol: wire.ProtocolSSL, TLS: &cfg}
+	return config.Listener{Name: "OUTSIDE", Protocol: wire.ProtocolSSL, TLS: &cfg}
 }
 
 // serveTLS returns a function that makes a mux serve the listener, and a channel that receives the wire.Caller of each client.
-func serveTLS(t *testing.T, l Listener, log *slog.Logger) (tune func(*mux), callers <-chan wire.Caller) {
+func serveTLS(t *testing.T, l config.Listener, log *slog.Logger) (tune func(*mux), callers <-chan wire.Caller) {
 	t.Helper()
 	source, err := certs.Open(*l.TLS, time.Now, log)
 	if err != nil {

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -36,7 +38,7 @@ func (n *Node) checkIdentities(found []foundDirectory) error {
 			"if the metadata log is lost, start the broker with only empty directories and --join",
 			found[0].path, known.path, known.identity.ClusterID)
 	}
-	if id, ok := n.cfg.nodeID(); ok && id != first.BrokerID {
+	if id, ok := n.cfg.NodeID(); ok && id != first.BrokerID {
 		return fmt.Errorf("node.id is %d, but %s belongs to broker %d: remove node.id, or use another directory", id, found[0].path, first.BrokerID)
 	}
 	return nil
@@ -66,13 +68,13 @@ func (n *Node) checkUnused() error {
 }
 
 // metadataLogDir is the name of the metadata log in the first directory.
-const metadataLogDir = "__cluster_metadata"
+const metadataLogDir = config.MetadataLogDir
 
 // firstBroker is the default id of the broker that founds a cluster.
 const firstBroker = 1
 
 func (n *Node) firstBrokerID() wire.BrokerID {
-	if id, ok := n.cfg.nodeID(); ok {
+	if id, ok := n.cfg.NodeID(); ok {
 		return id
 	}
 	return firstBroker
@@ -118,4 +120,12 @@ func newUUID() string {
 			return s
 		}
 	}
+}
+
+// markImage writes imageFile if the broker runs in the image and its first directory is new.
+func (n *Node) markImage(context.Context) error {
+	if !n.cfg.InImage || !n.dirs[0].Identity().Blank() {
+		return nil
+	}
+	return writeJSON(n.opts.FS, filepath.Join(n.dirs[0].Path(), imageFile), struct{}{})
 }

@@ -19,6 +19,7 @@ const module = "github.com/troupe-mq/troupe"
 //	layer 3   cmd/troupe, bench/*    command line and measurements
 //	          cmd/embedded           brokers inside a Go program or test
 //	          cmd/node               assembles a broker out of the parts
+//	          cmd/config             reads the configuration of a broker
 //	          cmd/exposition         metrics for Prometheus, with a dashboard and alert rules
 //	          cmd/doctor             finds what an operator should change
 //	          cmd/input              parses text files, addresses and paths from users
@@ -128,13 +129,18 @@ var mayImport = map[string][]string{
 	"cmd/release":    {"cmd/release/rootfs"},
 	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage", "storage/disk"},
 	"cmd/logs":       {},
+	"cmd/markdown":   {},
+	"cmd/config": {
+		"wire", "wire/amount", "wire/certs", "wire/console", "wire/sasl", "wire/schema", "storage", "storage/objects",
+		"cluster/gossip", "cluster/metadata", "cluster/settings", "actors", "actors/backup", "actors/tier", "cmd/doctor", "cmd/input",
+	},
 	"cmd/node": {
-		"actors/backup", "actors/tier", "storage/objects", "cmd/input", "cmd/exposition", "cmd/doctor", "wire", "wire/amount", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/schema", "wire/throttle",
+		"storage/objects", "cmd/config", "cmd/exposition", "cmd/doctor", "wire", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
 		"storage", "storage/disk", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
-	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/node"},
+	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},
@@ -164,7 +170,7 @@ var mayImport = map[string][]string{
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
 	"bench/testbed/inprocess":    {"cmd/embedded"},
-	"bench/testbed/virtual":      {"wire/client", "storage/disk", "storage/crashfs", "storage/faultfs", "storage/objects", "storage/objects/objectstest", "cmd/node"},
+	"bench/testbed/virtual":      {"wire/client", "storage/disk", "storage/crashfs", "storage/faultfs", "storage/objects", "storage/objects/objectstest", "cmd/config", "cmd/node"},
 
 	"bench/examples":              {},
 	"bench/examples/atleastonce":  {"wire/client"},
@@ -221,7 +227,7 @@ func TestReleasedProgramExcludesPackagesForTests(t *testing.T) {
 		}
 	}
 	include("cmd/troupe")
-	for _, name := range []string{"cmd/embedded", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual"} {
+	for _, name := range []string{"cmd/embedded", "cmd/markdown", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual"} {
 		if _, exists := imports[name]; !exists || included[name] {
 			t.Errorf("package %s: exists = %v, part of cmd/troupe = %v; want true, false", name, exists, included[name])
 		}

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/troupe-mq/troupe/cluster/gossip"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -29,8 +30,8 @@ type keyRing struct {
 // keyFileHead is the first line of a key file that a broker has written.
 const keyFileHead = "# Keys that encrypt gossip between brokers. The first key encrypts; every key decrypts.\n"
 
-func newKeyRing(cfg Config, log *slog.Logger) (*keyRing, error) {
-	keys, err := cfg.gossipKeys()
+func newKeyRing(cfg config.Config, log *slog.Logger) (*keyRing, error) {
+	keys, err := cfg.GossipKeys()
 	if err != nil {
 		return nil, err
 	}

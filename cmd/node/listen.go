@@ -7,6 +7,8 @@ import (
 	"net"
 	"strings"
 	"syscall"
+
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // listen binds all ports. Start calls it before it changes any files, because a port may be in use.
@@ -27,10 +29,10 @@ func (n *Node) listen(ctx context.Context) error {
 		}
 		n.clients = append(n.clients, p)
 	}
-	if n.cfg.Admin != AdminOff {
-		_, configured := n.cfg.Static[KeyAdmin]
-		err = n.orAnyPort(!configured, KeyAdmin, n.cfg.Admin, func(address string) (err error) {
-			n.admin, err = listenAt(ctx, KeyAdmin, address)
+	if n.cfg.Admin != config.AdminOff {
+		_, configured := n.cfg.Static[config.KeyAdmin]
+		err = n.orAnyPort(!configured, config.KeyAdmin, n.cfg.Admin, func(address string) (err error) {
+			n.admin, err = listenAt(ctx, config.KeyAdmin, address)
 			return err
 		})
 		if err != nil {
@@ -38,14 +40,14 @@ func (n *Node) listen(ctx context.Context) error {
 		}
 	}
 	if n.controllers = n.opts.Controllers; n.controllers == nil && n.cfg.Quorum.Listen != "" {
-		if n.controllers, err = listenAt(ctx, KeyListen, n.cfg.Quorum.Listen); err != nil {
+		if n.controllers, err = listenAt(ctx, config.KeyListen, n.cfg.Quorum.Listen); err != nil {
 			return err
 		}
 	}
 	if n.cluster, n.packets = n.opts.Cluster, n.opts.ClusterPackets; n.cluster != nil {
 		return nil
 	}
-	return n.orAnyPort(n.cfg.Quorum.AnyPort, KeyCluster, n.cfg.Cluster, func(address string) (err error) {
+	return n.orAnyPort(n.cfg.Quorum.AnyPort, config.KeyCluster, n.cfg.Cluster, func(address string) (err error) {
 		n.cluster, n.packets, err = listenCluster(ctx, address)
 		if err == nil && n.opts.Packets != nil {
 			n.packets = n.opts.Packets(n.packets)
@@ -58,7 +60,7 @@ func (n *Node) listenForClients(ctx context.Context, address string) (net.Listen
 	if n.opts.Listen != nil {
 		return n.opts.Listen(address)
 	}
-	return listenAt(ctx, KeyListen, address)
+	return listenAt(ctx, config.KeyListen, address)
 }
 
 // orAnyPort listens at an address. If its port is in use and anyPort is set, it takes a free port instead. So several
@@ -68,7 +70,7 @@ func (n *Node) orAnyPort(anyPort bool, key, address string, listen func(address 
 	if !anyPort || !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	host, _, _ := splitAddress(address) // valid, since listen has found its port in use
+	host, _, _ := config.SplitAddress(address) // valid, since listen has found its port in use
 	n.log.Warn("the default port is in use: listening on a free port instead", "key", key, "address", address)
 	return listen(net.JoinHostPort(host, "0"))
 }
@@ -91,7 +93,7 @@ func cannotListen(key string, err error) error {
 		remedy = "ports below 1024 need privileges: choose one from 1024 up"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		remedy = "this machine has no such address: listen on 0.0.0.0, and set the address for clients with --advertise"
-		if key == KeyCluster {
+		if key == config.KeyCluster {
 			remedy = "this machine has no such address: listen on 0.0.0.0, and set the address for other brokers with --cluster-advertise"
 		}
 	}
@@ -104,7 +106,7 @@ const clusterPortAttempts = 20
 // listenCluster binds the cluster port for both TCP and UDP, with the same port number.
 func listenCluster(ctx context.Context, address string) (l net.Listener, packets net.PacketConn, err error) {
 	for range clusterPortAttempts {
-		l, err = listenAt(ctx, KeyCluster, address)
+		l, err = listenAt(ctx, config.KeyCluster, address)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -117,5 +119,5 @@ func listenCluster(ctx context.Context, address string) (l net.Listener, packets
 			break
 		}
 	}
-	return nil, nil, cannotListen(KeyCluster, err)
+	return nil, nil, cannotListen(config.KeyCluster, err)
 }

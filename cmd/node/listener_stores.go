@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/console"
 )
@@ -44,7 +45,7 @@ func (c changedStore) keys() (keys []string) {
 }
 
 func listenerKey(listener, key string) string {
-	return overridePrefix + strings.ToLower(listener) + "." + key
+	return config.OverridePrefix + strings.ToLower(listener) + "." + key
 }
 
 // savedStores is the content of storesFile.
@@ -80,7 +81,7 @@ func (n *Node) storesPath() string { return filepath.Join(n.cfg.Data[0], storesF
 // openStores reads the certificates of a port. For a listener or the admin port, it applies the changes in storesFile.
 func (n *Node) openStores(listener string, configured certs.Config) (*certs.Source, error) {
 	log := n.log.With("listener", listener)
-	if listener != console.Listener && !slices.ContainsFunc(n.cfg.Listeners, func(l Listener) bool { return l.Name == listener }) {
+	if listener != console.Listener && !slices.ContainsFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Name == listener }) {
 		return certs.Open(configured, n.opts.Now, log)
 	}
 	s := &n.stores

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/actors"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 )
@@ -31,7 +32,7 @@ func (b clientBackend) isSelf(r wire.ConfigResource) bool {
 func isOfListener(c wire.ConfigChange) bool {
 	general := strings.HasPrefix(c.Name, "ssl.") || strings.HasPrefix(c.Name, "sasl.")
 	_, ignored := settings.IgnoredBrokerKey(c.Name)
-	return strings.HasPrefix(c.Name, overridePrefix) || general && !ignored && c.Op != wire.OpDelete
+	return strings.HasPrefix(c.Name, config.OverridePrefix) || general && !ignored && c.Op != wire.OpDelete
 }
 
 // AlterConfigs changes configurations, and returns an error or nil for each resource.
@@ -119,17 +120,17 @@ func (n *Node) changedStores() []changedStore {
 }
 
 // storeOf returns the store that a key is for. The error says why no other key of a listener can change.
-func storeOf(key string) (override, certs.StoreKind, error) {
-	o, ofListener := splitOverride(key)
+func storeOf(key string) (config.ListenerOverride, certs.StoreKind, error) {
+	o, ofListener := config.SplitOverride(key)
 	if _, general := certs.KindOf(key); general {
-		return o, "", wire.Errorf(wire.InvalidRequest, "%s can be changed only for one listener: write %sNAME.%[1]s", key, overridePrefix)
+		return o, "", wire.Errorf(wire.InvalidRequest, "%s can be changed only for one listener: write %sNAME.%[1]s", key, config.OverridePrefix)
 	}
-	kind, ofStore := certs.KindOf(o.key)
-	if !ofListener || !ofStore || o.mechanism != "" {
+	kind, ofStore := certs.KindOf(o.Key)
+	if !ofListener || !ofStore || o.Mechanism != "" {
 		return o, "", wire.Errorf(wire.InvalidRequest, "%.300s cannot be changed while the broker runs; of the keys of a listener, only "+
 			"those of its key store and trust store can: change the configuration of the broker and restart the broker", key)
 	}
-	o.listener = strings.ToUpper(o.listener)
+	o.Listener = strings.ToUpper(o.Listener)
 	return o, kind, nil
 }
 
@@ -149,22 +150,22 @@ func changeStores(present []changedStore, change wire.AlterConfigs) (next []chan
 			continue
 		}
 		o, kind, err := storeOf(c.Name)
-		at := slices.IndexFunc(next, func(s changedStore) bool { return s.Listener == o.listener && s.Kind == kind })
+		at := slices.IndexFunc(next, func(s changedStore) bool { return s.Listener == o.Listener && s.Kind == kind })
 		switch {
 		case c.Op == wire.OpDelete && at < 0: // no error, because Kafka's tools remove every key that they may have set
 			continue
 		case c.Op == wire.OpDelete:
-			delete(next[at].Settings, o.key)
+			delete(next[at].Settings, o.Key)
 		case err != nil:
 			return nil, nil, err
 		case c.Op != wire.OpSet || c.Value == nil || !utf8.ValidString(*c.Value):
 			return nil, nil, wire.Errorf(wire.InvalidRequest, "set %.300s to a text in UTF-8, or delete it", c.Name)
 		case at < 0:
-			next = append(next, changedStore{Listener: o.listener, Kind: kind, Settings: map[string]string{o.key: strings.TrimSpace(*c.Value)}})
+			next = append(next, changedStore{Listener: o.Listener, Kind: kind, Settings: map[string]string{o.Key: strings.TrimSpace(*c.Value)}})
 		default:
-			next[at].Settings[o.key] = strings.TrimSpace(*c.Value)
+			next[at].Settings[o.Key] = strings.TrimSpace(*c.Value)
 		}
-		listeners = append(listeners, o.listener)
+		listeners = append(listeners, o.Listener)
 	}
 	slices.Sort(listeners)
 	return slices.DeleteFunc(next, func(s changedStore) bool { return len(s.Settings) == 0 }), slices.Compact(listeners), nil
@@ -189,7 +190,8 @@ func (n *Node) prepareStores(next []changedStore, listeners []string, mayChange 
 				}
 			case !slices.ContainsFunc(present, s.isPartOf): // only the removal of keys needs no listener
 				return nil, nil, wire.Errorf(wire.InvalidRequest, "%.300s has no effect, because this broker has no such listener with TLS; "+
-					"to renew the certificate for other brokers, replace the files in %s and %s", s.keys()[0], KeyClusterTLSCert, KeyClusterTLSKey)
+					"to renew the certificate for other brokers, replace the files in %s and %s",
+					s.keys()[0], config.KeyClusterTLSCert, config.KeyClusterTLSKey)
 			}
 		}
 		if opened == nil {
@@ -230,8 +232,8 @@ func (b clientBackend) DescribeConfigs(resource wire.ConfigResource) ([]wire.Con
 // describeStores adds the changed settings of stores to the sorted configuration of a broker. It shows no secret.
 func describeStores(entries []wire.ConfigEntry, changed []changedStore) []wire.ConfigEntry {
 	for i, e := range entries {
-		if o, ofListener := splitOverride(e.Name); ofListener && o.mechanism == "" {
-			_, ofStore := certs.KindOf(o.key)
+		if o, ofListener := config.SplitOverride(e.Name); ofListener && o.Mechanism == "" {
+			_, ofStore := certs.KindOf(o.Key)
 			entries[i].ReadOnly = !ofStore
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -59,7 +60,7 @@ func (b *securedBroker) start(settings ...string) error {
 	b.t.Helper()
 	b.stop()
 	lines := append([]string{"log.dirs=" + b.data, "cluster.listener=127.0.0.1:0", "admin.listener=off"}, settings...)
-	cfg := load(b.t, Sources{File: writeConfig(b.t, "server.properties", strings.Join(lines, "\n"))})
+	cfg := load(b.t, config.Sources{File: writeConfig(b.t, "server.properties", strings.Join(lines, "\n"))})
 	var err error
 	b.node, err = Start(b.t.Context(), cfg, Options{Logger: slog.New(slog.NewTextHandler(&b.log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	b.t.Cleanup(b.stop)
@@ -239,7 +240,7 @@ func TestEachBrokerOfClusterChangesOnlyItsOwnKeyStore(t *testing.T) {
 	for i := range brokers {
 		brokers[i] = &securedBroker{t: t, data: t.TempDir()}
 		if brokers[i].mustStart(settings...); i == 0 {
-			settings = append(settings, KeyJoin+"="+brokers[0].node.clusterAddress)
+			settings = append(settings, config.KeyJoin+"="+brokers[0].node.clusterAddress)
 		}
 	}
 	c := brokers[2].connect(client.Config{Addrs: []string{brokers[2].address(0)}})
@@ -404,7 +405,7 @@ func TestAdminPortTakesCertificateAsTextAtRunTime(t *testing.T) {
 func TestBeforeEndOfUpgradeStoresAreOnlyReadAgain(t *testing.T) {
 	a := newAuthority(t)
 	first := a.storeFile("first")
-	cfg := load(t, Sources{File: writeConfig(t, "server.properties", strings.Join(twoListeners(first, "log.dirs="+t.TempDir()), "\n"))})
+	cfg := load(t, config.Sources{File: writeConfig(t, "server.properties", strings.Join(twoListeners(first, "log.dirs="+t.TempDir()), "\n"))})
 	n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), opts: Options{}.complete()}
 	if _, err := n.openStores("SSL", *cfg.Listeners[1].TLS); err != nil {
 		t.Fatal(err)

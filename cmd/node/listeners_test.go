@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -23,7 +24,7 @@ import (
 
 // The environment variables are those of a broker in a container, with clients in other containers and on the host.
 func TestBrokerStartsFromVariablesOfContainer(t *testing.T) {
-	cfg, err := node.LoadConfig(node.Sources{Environ: []string{
+	cfg, err := config.Load(config.Sources{Environ: []string{
 		"TROUPE_LISTENERS=PLAINTEXT://127.0.0.1:0,PLAINTEXT_HOST://127.0.0.1:0", "TROUPE_ADVERTISED_LISTENERS=PLAINTEXT://broker:0,PLAINTEXT_HOST://localhost:0",
 		"KAFKA_NODE_ID=7", "KAFKA_LOG_RETENTION_HOURS=24", "KAFKA_AUTO_CREATE_TOPICS_ENABLE=false", "KAFKA_NUM_PARTITIONS=3",
 	}})
@@ -56,7 +57,7 @@ func TestBrokerStartsFromVariablesOfContainer(t *testing.T) {
 
 func TestClientsOfEachListenerGetItsAddresses(t *testing.T) {
 	cfg := localConfig("/a")
-	cfg.Listeners = []node.Listener{
+	cfg.Listeners = []config.Listener{
 		{Name: "INSIDE", Protocol: "PLAINTEXT", Address: "127.0.0.1:0"},
 		{Name: "OUTSIDE", Protocol: "PLAINTEXT", Address: "127.0.0.1:0", Advertise: "localhost:0"},
 	}
@@ -133,7 +134,7 @@ func TestKafkaClientsProduceAndConsumeOverTLS(t *testing.T) {
 
 func TestClientsAuthenticateWithSCRAMOverTLS(t *testing.T) {
 	listener, tls := node.NewTLSListener(t)
-	listener.Protocol, listener.SASL = "SASL_SSL", &node.SASL{Mechanisms: []string{"SCRAM-SHA-512", "PLAIN"}}
+	listener.Protocol, listener.SASL = "SASL_SSL", &config.SASL{Mechanisms: []string{"SCRAM-SHA-512", "PLAIN"}}
 	cfg := localConfig("/a")
 	cfg.Listeners = append(cfg.Listeners, listener)
 	n, err := node.Start(t.Context(), cfg, options(t, crashfs.New()))

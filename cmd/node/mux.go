@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/sasl"
@@ -16,7 +17,7 @@ import (
 // and leaves these bytes to the server of the protocol. A native client begins with wire.Magic. A Kafka client begins with the
 // length of its first request. wire.Magic would be a negative length, so no Kafka client begins with it.
 type mux struct {
-	listener       Listener
+	listener       config.Listener
 	acceptor       acceptor
 	certificates   *certs.Source // nil if the listener has no TLS
 	logins         *sasl.Server  // nil if the listener has no SASL
@@ -51,7 +52,7 @@ const (
 // maxSilent limits the connections whose protocol is not known yet.
 const maxSilent = 4096
 
-func newMux(l net.Listener, listener Listener, maxOpen int, kafka, native serveClient, log *slog.Logger) *mux {
+func newMux(l net.Listener, listener config.Listener, maxOpen int, kafka, native serveClient, log *slog.Logger) *mux {
 	return &mux{
 		listener: listener, acceptor: newAcceptor(l, "clients", maxOpen, maxSilent, log), kafka: kafka, native: native,
 		silentTimeout: silentTimeout, begunTimeout: begunTimeout, violationPause: violationPause, log: log,

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
@@ -27,7 +28,7 @@ func startMux(t *testing.T, tune func(*mux)) (*mux, string) {
 		_ = c.Close()
 		return first == misuse
 	}
-	m := newMux(l, ListenAt("")[0], 100, greet, greet, slog.New(slog.DiscardHandler))
+	m := newMux(l, config.ListenAt("")[0], 100, greet, greet, slog.New(slog.DiscardHandler))
 	tune(m)
 	served := make(chan error, 1)
 	go func() { served <- m.serve() }()

@@ -1,31 +1,3 @@
-// Package node builds a broker out of its parts, starts it and stops it. It is the only package that knows all parts.
-//
-//	config*.go            configuration from flags, environment and file
-//	objections.go         settings that an operator should change, and that may stop a new broker
-//	node.go               the start, step by step; node_stop.go: the stop in reverse order; restart.go: when a broker starts again
-//	identity.go           the broker's identity: meta.json in every log directory
-//	directories.go        log directories, also offline ones; replace_directory.go: an operator replaces a lost one
-//	bootstrap.go          a broker without a cluster founds or joins one, by the rules of cluster/bootstrap
-//	first_user.go         the user that is created with a new cluster
-//	first_topics.go       the topics of KAFKA_CREATE_TOPICS
-//	quorum_join.go        brokers with a server.properties of Kafka find each other
-//	hello.go              requests between brokers that have no links yet
-//	claims.go             a broker that lost its disk returns to its cluster; rejoin.go: a removed one joins again
-//	recover.go            recovery of a cluster from one broker; left_behind.go: other brokers join the recovered cluster
-//	copies.go             conflicts with copies of the cluster; yield.go: an operator decides; recovery_history.go: the evidence
-//	survey.go             a Hello to all brokers of the cluster
-//	cluster.go            links and gossip, once the cluster is known
-//	address_book.go       addresses of the other brokers, from all sources
-//	client_port.go        the port for clients, also during the start; mux.go: its two protocols
-//	listener_stores*.go   key stores and trust stores that change at run time
-//	admin_port.go         the port for the console and the metrics; probes.go: the port for Kubernetes
-//	open_ports.go         warnings about ports that any program can use without authentication
-//	cluster_port.go       the port for other brokers, with three protocols
-//	wrong_port.go         answers for connections to the wrong port
-//
-// Start opens the log directories, finds the cluster, connects to its brokers, recovers the metadata log, registers the broker and
-// opens its partitions. Only then does it serve clients. Stop hands leadership over to other brokers, disconnects clients, and
-// closes the directories. The admin server stops last.
 package node
 
 import (
@@ -52,6 +24,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/gossip"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -119,7 +92,7 @@ type Ready struct {
 
 // Node is a running broker.
 type Node struct {
-	cfg         Config
+	cfg         config.Config
 	opts        Options
 	log         *slog.Logger
 	incarnation wire.Incarnation // incarnation of this process
@@ -186,7 +159,7 @@ type Node struct {
 
 // Start starts a broker and returns when the broker serves clients. If a part cannot start, Start stops the parts that have
 // started and returns the error.
-func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
+func Start(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 	n := &Node{
 		cfg: cfg, opts: opts.complete(), incarnation: wire.Incarnation(rand.Uint64() | 1),
 		ended: make(chan error, 1), open: make(chan struct{}), registry: prometheus.NewRegistry(), book: newAddressBook(),
@@ -197,7 +170,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n.files = shareDescriptors(n.opts.Files, len(cfg.Data), int(cfg.number(settings.KeyMaxConnections)), n.opts.Memory)
+	n.files = shareDescriptors(n.opts.Files, len(cfg.Data), int(cfg.Number(settings.KeyMaxConnections)), n.opts.Memory)
 	n.memory = wire.NewMemory(clientMemory(n.opts.Memory))
 	n.usage = n.newUsage()
 	n.clientLimit.Store(int64(n.files.clients))
@@ -273,12 +246,12 @@ func (n *Node) startActors(ctx context.Context) error {
 		cfg.Offline = append(cfg.Offline, d.Path)
 	}
 	cfg.Warnings, cfg.Host, cfg.Chaos, cfg.Version = n.warnings, n.host, n.cfg.ChaosTokenFile != "", n.opts.Version
-	cfg.Static = n.cfg.staticWithSecrets()
-	cfg.Static[keyNodeID] = strconv.Itoa(int(cfg.ID)) // shown to Kafka's tools
-	cfg.AutoCreateTopics = n.cfg.staticBool("auto.create.topics.enable", true)
-	cfg.ReadFromRack = n.cfg.readsFromRack()
-	cfg.RetentionInterval = n.cfg.millis("log.retention.check.interval.ms")
-	cfg.MaxLag = n.cfg.millis("replica.lag.time.max.ms")
+	cfg.Static = n.cfg.StaticWithSecrets()
+	cfg.Static[config.KeyNodeID] = strconv.Itoa(int(cfg.ID)) // shown to Kafka's tools
+	cfg.AutoCreateTopics = n.cfg.Bool("auto.create.topics.enable", true)
+	cfg.ReadFromRack = n.cfg.ReadsFromRack()
+	cfg.RetentionInterval = n.cfg.Millis("log.retention.check.interval.ms")
+	cfg.MaxLag = n.cfg.Millis("replica.lag.time.max.ms")
 	cfg.Configured = func(image *metadata.Local) {
 		n.onConfigChange(image)
 		n.reviewSettings()
@@ -319,18 +292,18 @@ func (n *Node) newReady(identity storage.Identity) Ready {
 	for i, d := range n.dirs {
 		paths[i] = d.Path()
 	}
-	main := n.clients[n.cfg.mainListener()]
+	main := n.clients[n.cfg.MainListener()]
 	r := Ready{
-		Kafka: main.socket.Addr().String(), Cluster: n.cluster.Addr().String(), Admin: AdminOff,
+		Kafka: main.socket.Addr().String(), Cluster: n.cluster.Addr().String(), Admin: config.AdminOff,
 		Data: strings.Join(paths, ","), ClusterID: identity.ClusterID, BrokerID: identity.BrokerID,
 	}
-	if listen, _, err := splitAddress(main.Address); err == nil && isWildcard(listen) { // clients cannot connect to a wildcard
+	if listen, _, err := config.SplitAddress(main.Address); err == nil && config.IsWildcard(listen) { // clients cannot connect to a wildcard
 		r.Kafka = net.JoinHostPort(n.registration.Host, strconv.Itoa(int(n.registration.Port)))
 	}
 	for _, p := range n.clients {
 		r.Listeners = append(r.Listeners, p.Name+"://"+net.JoinHostPort(p.endpoint.Host, strconv.Itoa(int(p.endpoint.Port))))
 	}
-	if cluster, _, err := splitAddress(n.cfg.Cluster); err == nil && isWildcard(cluster) {
+	if cluster, _, err := config.SplitAddress(n.cfg.Cluster); err == nil && config.IsWildcard(cluster) {
 		r.Cluster = n.clusterAddress
 	}
 	if n.admin != nil {
@@ -352,7 +325,7 @@ func (n *Node) serveClients(context.Context) error {
 	nativeConfig.Memory, nativeConfig.Usage, nativeConfig.Audit = n.memory, n.usage, kafkaConfig.Audit
 	nativeConfig.Connections, nativeConfig.Activity = &n.connections, &n.activity
 	n.native = native.New(nativeConfig, backend, n.broker.Forwarder(), n.log, nativeMetrics(n.registry), n.opts.Now)
-	if wanted := int(n.cfg.number(settings.KeyMaxConnections)); n.files.clients < wanted {
+	if wanted := int(n.cfg.Number(settings.KeyMaxConnections)); n.files.clients < wanted {
 		n.log.Info("fewer connections than max.connections are accepted, to keep files and memory for the broker",
 			"max_connections", wanted, "accepted", n.files.clients, "file_limit", n.opts.Files, "memory_limit", n.opts.Memory)
 	}

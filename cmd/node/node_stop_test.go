@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
@@ -20,8 +21,8 @@ import (
 
 // A client that requests much data and does not read it must not delay the stop.
 func TestStopReturnsDespiteClientThatDoesNotRead(t *testing.T) {
-	cfg := node.DefaultConfig()
-	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{t.TempDir()}, node.ListenAt("127.0.0.1:0"), "127.0.0.1:0", node.AdminOff
+	cfg := config.Default()
+	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{t.TempDir()}, config.ListenAt("127.0.0.1:0"), "127.0.0.1:0", config.AdminOff
 	n, err := node.Start(t.Context(), cfg, node.Options{})
 	if err != nil {
 		t.Fatal(err)

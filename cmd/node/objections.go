@@ -5,49 +5,26 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 )
 
-// Objection says why an operator should change a setting. Its texts never contain a secret.
-type Objection struct {
-	Key     string // the setting, or the variable if it names no setting
-	Problem string // what the broker does, and how that differs from what the operator probably expects
-	Remedy  string // what to do next
-
-	// Refusal keeps a new broker from starting. A broker that already belongs to a cluster starts, because an upgrade
-	// must not stop it.
-	Refusal bool
-}
-
-// RefusedError is the error of Start for a new broker with settings that it refuses. The broker has written nothing.
-type RefusedError struct{ Refusals []Objection }
-
-// Error returns one line for each setting.
-func (e *RefusedError) Error() string {
-	lines := make([]string, len(e.Refusals))
-	for i, o := range e.Refusals {
-		lines[i] = o.Key + ": " + o.Problem + "; " + o.Remedy
-	}
-	return strings.Join(lines, "\n")
-}
-
 // checkObjections returns a RefusedError if the broker is new and refuses a setting. Otherwise it logs all objections.
 // Start calls it before it binds a port or writes a file.
 func (n *Node) checkObjections(ctx context.Context) error {
-	refusals := slices.DeleteFunc(slices.Clone(n.cfg.Objections), func(o Objection) bool { return !o.Refusal })
+	refusals := slices.DeleteFunc(slices.Clone(n.cfg.Objections), func(o config.Objection) bool { return !o.Refusal })
 	if len(refusals) > 0 {
 		belongs, err := n.belongsToCluster(ctx)
 		if err != nil {
 			return err
 		}
 		if !belongs {
-			return &RefusedError{refusals}
+			return &config.RefusedError{Refusals: refusals}
 		}
 	}
 	for _, o := range n.cfg.Objections {
@@ -56,7 +33,7 @@ func (n *Node) checkObjections(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) logObjection(o Objection) {
+func (n *Node) logObjection(o config.Objection) {
 	n.log.Warn("setting should be changed", "key", o.Key, "reason", o.Problem, "remedy", o.Remedy, "stops_new_broker", o.Refusal)
 }
 
@@ -80,14 +57,14 @@ func (n *Node) belongsToCluster(ctx context.Context) (bool, error) {
 // cluster address of this one. The controller gives a broker its former id by the same two facts.
 func (n *Node) isExpected(ctx context.Context) (bool, error) {
 	client := helloClient{dialer: n.opts.Dialer, optional: n.cfg.ClusterTLSOptional}
-	if cfg, secured := n.cfg.clusterCertificates(); secured {
+	if cfg, secured := n.cfg.ClusterCertificates(); secured {
 		certificates, err := certs.Open(cfg, n.opts.Now, n.log)
 		if err != nil {
 			return false, err
 		}
 		client.tls = certificates.TLS
 	}
-	id, hasID := n.cfg.nodeID()
+	id, hasID := n.cfg.NodeID()
 	address := n.plannedClusterAddress()
 	isSelf := func(m wire.Member) bool { return hasID && m.Broker == id || address != "" && m.Address == address }
 	self := wire.Hello{Protocol: wire.HelloProtocol, Broker: wire.NoBroker, Known: wire.NoBroker, Address: address, Incarnation: n.incarnation}
@@ -107,7 +84,7 @@ func (n *Node) isExpected(ctx context.Context) (bool, error) {
 // plannedClusterAddress returns the address that the broker will advertise to other brokers once it has bound its
 // cluster port, or "" if the settings do not determine one.
 func (n *Node) plannedClusterAddress() string {
-	_, port, _ := splitAddress(n.cfg.Cluster) // valid, since Validate has checked it
+	_, port, _ := config.SplitAddress(n.cfg.Cluster) // valid, since Validate has checked it
 	var bound net.Addr = &net.TCPAddr{IP: net.IPv4zero, Port: int(port)}
 	if n.opts.Cluster != nil {
 		bound = n.opts.Cluster.Addr()
@@ -122,7 +99,7 @@ func (n *Node) plannedClusterAddress() string {
 // clusterObjections are the objections that depend on the settings in the metadata log.
 type clusterObjections struct {
 	mu   sync.Mutex
-	list []Objection
+	list []config.Objection
 }
 
 // reviewSettings compares the configuration of the broker with the settings in the metadata log, and logs new objections.
@@ -139,7 +116,7 @@ func (n *Node) reviewSettings() {
 		return
 	}
 	entries = slices.DeleteFunc(entries, func(e wire.ConfigEntry) bool { return e.Source == wire.SourceStaticBroker }) // see checkObjections
-	list := slices.Concat(n.cfg.ObjectToClusterValues(entries), ObjectToRunning(entries))
+	list := slices.Concat(n.cfg.ObjectToClusterValues(entries), config.ObjectToRunning(entries))
 	for _, o := range list {
 		if !slices.Contains(n.objections.list, o) {
 			n.logObjection(o)
@@ -156,7 +133,7 @@ func (n *Node) settingWarnings() []string {
 }
 
 // ForDoctor converts objections to the type that package doctor takes.
-func ForDoctor(objections []Objection) []doctor.Objection {
+func ForDoctor(objections []config.Objection) []doctor.Objection {
 	converted := make([]doctor.Objection, len(objections))
 	for i, o := range objections {
 		converted[i] = doctor.Objection(o)

@@ -10,14 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // refusing adds a refusal to a configuration.
-func refusing(cfg node.Config) node.Config {
-	cfg.Objections = append(cfg.Objections, node.Objection{Key: "some.key", Problem: "it does nothing", Remedy: "remove it", Refusal: true})
+func refusing(cfg config.Config) config.Config {
+	cfg.Objections = append(cfg.Objections, config.Objection{Key: "some.key", Problem: "it does nothing", Remedy: "remove it", Refusal: true})
 	return cfg
 }
 
@@ -28,7 +29,7 @@ func TestRefusalStopsNewBrokerBeforeItWrites(t *testing.T) {
 		cfg := refusing(joining(join...))
 		cfg.Data = []string{filepath.Join(t.TempDir(), "data")}
 		_, err := node.Start(t.Context(), cfg, node.Options{})
-		if !errors.As(err, new(*node.RefusedError)) || err.Error() != "some.key: it does nothing; remove it" {
+		if !errors.As(err, new(*config.RefusedError)) || err.Error() != "some.key: it does nothing; remove it" {
 			t.Errorf("%s: error of Start = %v, want a RefusedError for some.key", name, err)
 		}
 		if _, err := os.Stat(cfg.Data[0]); !errors.Is(err, os.ErrNotExist) {
@@ -62,9 +63,9 @@ func TestBrokerOfClusterStartsAndReportsRefusal(t *testing.T) {
 
 func TestRefusalDoesNotStopBrokerThatLostItsDisk(t *testing.T) {
 	t.Parallel()
-	for name, identify := range map[string]func(*node.Config, node.Ready){
-		"same id":      func(cfg *node.Config, was node.Ready) { cfg.Static["node.id"] = strconv.Itoa(int(was.BrokerID)) },
-		"same address": func(cfg *node.Config, was node.Ready) { cfg.Cluster = was.Cluster },
+	for name, identify := range map[string]func(*config.Config, node.Ready){
+		"same id":      func(cfg *config.Config, was node.Ready) { cfg.Static["node.id"] = strconv.Itoa(int(was.BrokerID)) },
+		"same address": func(cfg *config.Config, was node.Ready) { cfg.Cluster = was.Cluster },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -2,15 +2,14 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"slices"
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/certs"
 )
 
 // openPorts are the ports that any program in the network can use without authentication.
@@ -28,13 +27,13 @@ type openPorts struct {
 // The warning for super.users without an authorizer, and its remedy.
 const (
 	superUsersWarning = "super.users has no effect without an authorizer: every client may do everything"
-	superUsersRemedy  = "set " + KeyAuthorizer + " to " + StandardAuthorizer
+	superUsersRemedy  = "set " + config.KeyAuthorizer + " to " + config.StandardAuthorizer
 )
 
 // The warning for a broker without an authorizer among others that have one, and its remedy.
 const (
 	authorizerWarning = "other brokers have an authorizer, but this one has none: every client that connects to it may change the whole cluster"
-	authorizerRemedy  = "set " + KeyAuthorizer + " on all brokers"
+	authorizerRemedy  = "set " + config.KeyAuthorizer + " on all brokers"
 )
 
 // findOpenPorts reports open ports, both in the log and in the metrics. The broker starts nevertheless, because existing
@@ -60,7 +59,7 @@ func (n *Node) findOpenPorts(context.Context) error {
 }
 
 // lacksAuthorizer reports whether another broker has an authorizer, but this one has none.
-func (n *Node) lacksAuthorizer() bool { return !n.cfg.authorizes() && n.book.hasAuthorizer() }
+func (n *Node) lacksAuthorizer() bool { return !n.cfg.Authorizes() && n.book.hasAuthorizer() }
 
 // warnOfMissingAuthorizer logs a warning each time that lacksAuthorizer becomes true.
 func (n *Node) warnOfMissingAuthorizer() {
@@ -78,60 +77,37 @@ func (n *Node) warnings() []string {
 	return append(warnings, n.settingWarnings()...)
 }
 
-// servedPort is a port of a broker, with the facts that decide whether it is open.
-type servedPort struct {
-	key           string // the setting with its address: KeyListen, KeyAdmin or KeyCluster
-	local         bool   // only programs on the broker's machine can reach it
-	authenticates bool   // clients need a user or a certificate
-}
-
-// isOpen reports whether any program in the network can use a port without authentication. Both the warnings of the broker and the plans
-// of "troupe cluster secure" follow this rule.
-//
-// On the cluster port, TLS protects the links between brokers, but not their gossip. Without a gossip key, any program in the network
-// can send gossip, for example the claim that a broker is dead.
-func (c Config) isOpen(p servedPort) bool {
-	switch {
-	case p.local:
-		return false
-	case p.key == KeyCluster:
-		return c.linksAreOpen() || c.ClusterKeyFile == ""
-	default:
-		return !p.authenticates && (!c.authorizes() || c.staticBool(KeyOpenWithoutACL, false))
-	}
-}
-
 func (n *Node) openPorts() (open openPorts) {
-	open.superUsers = n.cfg.Static[KeySuperUsers] != "" && !n.cfg.authorizes()
+	open.superUsers = n.cfg.Static[config.KeySuperUsers] != "" && !n.cfg.Authorizes()
 	check := func(key string, socket net.Listener, authenticates bool) {
-		p := servedPort{key, wire.IsLoopback(wire.HostOf(socket.Addr())), authenticates}
+		p := config.ServedPort{Key: key, Local: wire.IsLoopback(wire.HostOf(socket.Addr())), Authenticates: authenticates}
 		switch {
-		case n.cfg.isOpen(p):
+		case n.cfg.IsOpen(p):
 			open.ports = append(open.ports, portOf(socket.Addr())+" ("+key+")")
-		case key == KeyListen && !p.local && !n.cfg.authorizes():
+		case key == config.KeyListen && !p.Local && !n.cfg.Authorizes():
 			open.guarded++
 		}
 	}
 	for _, p := range n.clients {
-		check(KeyListen, p.socket, p.SASL != nil || needsCertificate(p.TLS))
+		check(config.KeyListen, p.socket, p.SASL != nil || config.NeedsCertificate(p.TLS))
 	}
 	if n.admin != nil {
-		check(KeyAdmin, n.admin, needsCertificate(n.cfg.AdminSecurity.TLS))
+		check(config.KeyAdmin, n.admin, config.NeedsCertificate(n.cfg.AdminSecurity.TLS))
 	}
 	switch {
 	case len(open.ports) == 0:
-	case n.cfg.authorizes():
-		open.remedies = append(open.remedies, "for clients, remove "+KeyOpenWithoutACL)
+	case n.cfg.Authorizes():
+		open.remedies = append(open.remedies, "for clients, remove "+config.KeyOpenWithoutACL)
 	default:
-		open.remedies = append(open.remedies, "for clients, set "+KeyAuthorizer+" and "+KeySuperUsers)
+		open.remedies = append(open.remedies, "for clients, set "+config.KeyAuthorizer+" and "+config.KeySuperUsers)
 	}
 	others := len(open.ports)
-	check(KeyCluster, n.cluster, false)
-	if n.controllers != nil && n.cfg.linksAreOpen() { // the second cluster port receives no gossip, and needs no gossip key
-		check(KeyCluster, n.controllers, false)
+	check(config.KeyCluster, n.cluster, false)
+	if n.controllers != nil && n.cfg.LinksAreOpen() { // the second cluster port receives no gossip, and needs no gossip key
+		check(config.KeyCluster, n.controllers, false)
 	}
 	if len(open.ports) > others {
-		open.remedies = append(open.remedies, n.cfg.clusterRemedies()...)
+		open.remedies = append(open.remedies, clusterRemedies(n.cfg)...)
 	}
 	if len(open.ports) > 0 {
 		open.remedies = append(open.remedies, "\"troupe cluster secure\" does all of this")
@@ -140,21 +116,18 @@ func (n *Node) openPorts() (open openPorts) {
 }
 
 // clusterRemedies returns the settings that close an open cluster port.
-func (c Config) clusterRemedies() (remedies []string) {
+func clusterRemedies(c config.Config) (remedies []string) {
 	switch {
 	case c.ClusterTLS.Cert == "":
-		remedies = append(remedies, "for brokers, set "+KeyClusterTLSCert+", "+KeyClusterTLSKey+" and "+KeyClusterTLSCA)
+		remedies = append(remedies, "for brokers, set "+config.KeyClusterTLSCert+", "+config.KeyClusterTLSKey+" and "+config.KeyClusterTLSCA)
 	case c.ClusterTLSOptional:
-		remedies = append(remedies, "for brokers, remove "+KeyClusterTLSOptional+" when all of them have certificates")
+		remedies = append(remedies, "for brokers, remove "+config.KeyClusterTLSOptional+" when all of them have certificates")
 	}
 	if c.ClusterKeyFile == "" {
-		remedies = append(remedies, "for gossip between brokers, set "+KeyClusterKeyFile)
+		remedies = append(remedies, "for gossip between brokers, set "+config.KeyClusterKeyFile)
 	}
 	return remedies
 }
-
-// linksAreOpen reports whether programs without a certificate can connect to the cluster port.
-func (c Config) linksAreOpen() bool { return c.ClusterTLS.Cert == "" || c.ClusterTLSOptional }
 
 // warnings returns sentences for operators, or nothing if there is nothing to warn of.
 func (o *openPorts) warnings() (warnings []string) {
@@ -166,8 +139,4 @@ func (o *openPorts) warnings() (warnings []string) {
 		warnings = append(warnings, superUsersWarning+"; "+superUsersRemedy)
 	}
 	return warnings
-}
-
-func needsCertificate(cfg *certs.Config) bool {
-	return cfg != nil && cfg.ClientAuth == tls.RequireAndVerifyClientCert
 }

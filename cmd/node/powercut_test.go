@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -86,8 +87,8 @@ func cutPower(t *testing.T, durability string, cuts int, seed uint64) error {
 
 func (r *powerRun) start(boot int) *node.Node {
 	r.t.Helper()
-	cfg := node.DefaultConfig()
-	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{"/data"}, node.ListenAt("127.0.0.1:0"), "127.0.0.1:0", node.AdminOff
+	cfg := config.Default()
+	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{"/data"}, config.ListenAt("127.0.0.1:0"), "127.0.0.1:0", config.AdminOff
 	n, err := node.Start(r.t.Context(), cfg, node.Options{FS: r.disk, BootID: "boot-" + strconv.Itoa(boot)})
 	if err != nil {
 		r.t.Fatalf("start %d returned %v, want a running broker", boot, err)

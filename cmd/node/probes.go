@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire/console"
 )
-
-// KeyProbes is the address of a port that answers only the probes of a service manager, without TLS and without a login.
-const KeyProbes = "probe.listener"
 
 // catchUpLogInterval is the time between two log messages that say why /insyncz fails.
 const catchUpLogInterval = 30 * time.Second
@@ -41,7 +39,7 @@ func (n *Node) startProbes(ctx context.Context, cfg console.Config) error {
 	if n.cfg.AdminSecurity.Probes == "" {
 		return nil
 	}
-	socket, err := listenAt(ctx, KeyProbes, n.cfg.AdminSecurity.Probes)
+	socket, err := listenAt(ctx, config.KeyProbes, n.cfg.AdminSecurity.Probes)
 	if err != nil {
 		return err
 	}
@@ -50,7 +48,7 @@ func (n *Node) startProbes(ctx context.Context, cfg console.Config) error {
 	context.AfterFunc(n.life, func() { _ = server.Close() }) // a probe that gets no answer counts as failed
 	n.run("probe server", func() error {
 		if err := server.Serve(newBoundedListener(socket, "probe", n.files.admin, n.log)); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("%s: %w", KeyProbes, err)
+			return fmt.Errorf("%s: %w", config.KeyProbes, err)
 		}
 		return nil
 	})

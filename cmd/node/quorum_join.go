@@ -5,14 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage"
-	"github.com/troupe-mq/troupe/wire"
 )
 
 // Troupe brokers can start with the server.properties files of a Kafka cluster. They then form one cluster. Each broker takes its
@@ -30,8 +26,8 @@ type savedQuorumUse struct {
 // the ports.
 func (n *Node) applyQuorum(context.Context) error {
 	quorum := n.cfg.Quorum
-	n.cfg.Quorum = Quorum{}
-	if _, configured := n.cfg.Static[KeyJoin]; configured || len(quorum.Voters) == 0 {
+	n.cfg.Quorum = config.Quorum{}
+	if _, configured := n.cfg.Static[config.KeyJoin]; configured || len(quorum.Voters) == 0 {
 		return nil
 	}
 	uses, err := n.usesQuorum()
@@ -44,17 +40,14 @@ func (n *Node) applyQuorum(context.Context) error {
 		return nil
 	case !uses:
 		return nil
-	case slices.Contains(secured, quorum.Protocol) && n.cfg.ClusterTLS == (TLSFiles{}):
+	case quorum.IsSecured() && n.cfg.ClusterTLS == (config.TLSFiles{}):
 		return fmt.Errorf("%s: the controller listener is configured for %s, "+
 			"but Troupe's brokers authenticate to each other only with certificates: set %s, %s and %s",
-			KeyListen, quorum.Protocol, KeyClusterTLSCert, KeyClusterTLSKey, KeyClusterTLSCA)
+			config.KeyListen, quorum.Protocol, config.KeyClusterTLSCert, config.KeyClusterTLSKey, config.KeyClusterTLSCA)
 	}
-	n.cfg = n.cfg.joiningBy(quorum)
+	n.cfg = n.cfg.JoiningBy(quorum)
 	return n.cfg.Validate()
 }
-
-// The list secured has the protocols of Kafka's listeners with encryption or authentication.
-var secured = []string{"SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
 // usesQuorum reports whether the broker may take its addresses from the settings of Kafka's controllers. The broker may do so if its
 // first directory is new, or has the file meeting.json.
@@ -80,46 +73,4 @@ func (n *Node) saveQuorumUse(context.Context) error {
 		return nil
 	}
 	return writeJSON(n.opts.FS, filepath.Join(n.dirs[0].Path(), quorumFile), savedQuorumUse{DirectoryID: identity.DirectoryID})
-}
-
-// joiningBy returns the configuration with the addresses of Kafka's controllers in the list of brokers to join. Unless --cluster is set,
-// the controller listener becomes the cluster port. If there is no controller listener, the cluster port is the default one.
-func (c Config) joiningBy(q Quorum) Config {
-	c.Quorum = q
-	if !slices.Equal(q.Voters, []string{q.Advertise}) { // a single controller has no other broker to join
-		c.Join = slices.Concat(c.Join, q.Voters)
-	}
-	if _, configured := c.Static[KeyCluster]; configured {
-		// The controller listener becomes a second cluster port, unless its address overlaps with the address of --cluster.
-		if overlaps(c.Cluster, q.Listen) {
-			c.Quorum.Listen = ""
-		}
-		return c
-	}
-	inside := c.insideListener()
-	if q.Listen != "" {
-		c.Cluster, c.Quorum.Listen = q.Listen, ""
-	} else { // without a controller listener, use the host at which Kafka's brokers reached each other
-		host, _, _ := splitAddress(inside.Address) // valid, since LoadConfig has checked it
-		_, port, _ := splitAddress(DefaultConfig().Cluster)
-		c.Cluster, c.Quorum.AnyPort = net.JoinHostPort(host, strconv.Itoa(int(port))), true
-	}
-	if c.ClusterAdvertise == "" {
-		c.ClusterAdvertise = q.Advertise
-	}
-	listen, _, _ := splitAddress(c.Cluster)
-	if host, _, err := splitAddress(inside.Advertise); c.ClusterAdvertise == "" && isWildcard(listen) && err == nil && !wire.IsLoopback(host) {
-		c.ClusterAdvertise = net.JoinHostPort(host, "0")
-	}
-	return c
-}
-
-// insideListener returns the listener by which the brokers of a Kafka cluster reach each other.
-func (c Config) insideListener() Listener {
-	for _, l := range c.Listeners {
-		if strings.EqualFold(l.Name, c.Static[keyInsideListener]) {
-			return l
-		}
-	}
-	return c.Listeners[c.mainListener()]
 }

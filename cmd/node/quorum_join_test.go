@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
@@ -16,7 +17,7 @@ import (
 
 // kraftConfig returns the configuration that a broker reads from the server.properties of a Kafka broker. The id selects the
 // broker's own address among those of the controllers.
-func kraftConfig(t *testing.T, id int, controllers []string, flags ...node.Setting) node.Config {
+func kraftConfig(t *testing.T, id int, controllers []string, flags ...config.Setting) config.Config {
 	t.Helper()
 	var voters []string
 	for i, address := range controllers {
@@ -28,7 +29,7 @@ func kraftConfig(t *testing.T, id int, controllers []string, flags ...node.Setti
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := node.LoadConfig(node.Sources{File: file, Flags: flags})
+	cfg, err := config.Load(config.Sources{File: file, Flags: flags})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +39,7 @@ func kraftConfig(t *testing.T, id int, controllers []string, flags ...node.Setti
 func TestServerPropertiesOfThreeKafkaBrokersFormOneCluster(t *testing.T) {
 	t.Parallel()
 	disks := []*crashfs.FS{crashfs.New(), crashfs.New(), crashfs.New()}
-	opts, configs, controllers := make([]node.Options, 3), make([]node.Config, 3), make([]string, 3)
+	opts, configs, controllers := make([]node.Options, 3), make([]config.Config, 3), make([]string, 3)
 	for i := range opts {
 		opts[i] = options(t, disks[i])
 		opts[i].Cluster, opts[i].ClusterPackets = bindCluster(t)
@@ -68,7 +69,7 @@ func TestServerPropertiesOfThreeKafkaBrokersFormOneCluster(t *testing.T) {
 
 func TestBrokersWithKafkaConfigurationAndSeparateClusterPortFormOneCluster(t *testing.T) {
 	t.Parallel()
-	opts, configs, controllers := make([]node.Options, 3), make([]node.Config, 3), make([]string, 3)
+	opts, configs, controllers := make([]node.Options, 3), make([]config.Config, 3), make([]string, 3)
 	for i := range opts {
 		opts[i] = options(t, crashfs.New())
 		var err error
@@ -78,7 +79,7 @@ func TestBrokersWithKafkaConfigurationAndSeparateClusterPortFormOneCluster(t *te
 		controllers[i] = opts[i].Controllers.Addr().String()
 	}
 	for i := range configs {
-		configs[i] = kraftConfig(t, i+1, controllers, node.Setting{Key: "cluster", Value: "127.0.0.1:0"})
+		configs[i] = kraftConfig(t, i+1, controllers, config.Setting{Key: "cluster", Value: "127.0.0.1:0"})
 	}
 	nodes := startAll(t, configs, opts)
 	expectOneCluster(t, nodes...)
@@ -113,8 +114,8 @@ func TestBrokerOfExistingClusterKeepsItsClusterAddress(t *testing.T) {
 }
 
 func TestEncryptedControllerListenerNeedsClusterTLS(t *testing.T) {
-	cfg := kraftConfig(t, 1, []string{"127.0.0.1:0"}, node.Setting{Key: "controller.quorum.voters", Value: "1@127.0.0.1:9"},
-		node.Setting{Key: "listener.security.protocol.map", Value: "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL"})
+	cfg := kraftConfig(t, 1, []string{"127.0.0.1:0"}, config.Setting{Key: "controller.quorum.voters", Value: "1@127.0.0.1:9"},
+		config.Setting{Key: "listener.security.protocol.map", Value: "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL"})
 	if _, err := node.Start(t.Context(), cfg, options(t, crashfs.New())); err == nil || !strings.Contains(err.Error(), "set cluster.tls.cert") {
 		t.Errorf("error = %v, want one that says what to set", err)
 	}

@@ -8,10 +8,10 @@ import (
 
 // newUsage returns the counters for the quotas of clients.
 func (n *Node) newUsage() *throttle.Usage {
-	seconds := func(key string) time.Duration { return time.Duration(n.cfg.number(key)) * time.Second }
+	seconds := func(key string) time.Duration { return time.Duration(n.cfg.Number(key)) * time.Second }
 	return throttle.New(throttle.Config{
-		Samples: int(n.cfg.number("quota.window.num")), Sample: seconds("quota.window.size.seconds"),
-		MutationSamples: int(n.cfg.number("controller.quota.window.num")), MutationSample: seconds("controller.quota.window.size.seconds"),
+		Samples: int(n.cfg.Number("quota.window.num")), Sample: seconds("quota.window.size.seconds"),
+		MutationSamples: int(n.cfg.Number("controller.quota.window.num")), MutationSample: seconds("controller.quota.window.size.seconds"),
 	}, n.log, throttle.NewMetrics(n.registry), n.opts.Now)
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/crashfs"
@@ -272,7 +273,7 @@ func TestJoinOfRecoveredClusterContinuesAfterPowerCut(t *testing.T) {
 	begin := func(disk *crashfs.FS) {
 		cfg := localConfig("/a", "/b")
 		// These files are missing, so the start fails, but only after the steps under test.
-		cfg.ClusterTLS = node.TLSFiles{Cert: "/nowhere", Key: "/nowhere", CA: "/nowhere"}
+		cfg.ClusterTLS = config.TLSFiles{Cert: "/nowhere", Key: "/nowhere", CA: "/nowhere"}
 		if _, err := node.Start(context.Background(), cfg, node.Options{FS: disk}); err == nil {
 			t.Fatal("the broker started without certificates, want an error")
 		}

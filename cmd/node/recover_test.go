@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -189,7 +190,7 @@ func TestRunningMajorityJoinsRecoveredCluster(t *testing.T) {
 	t.Parallel()
 	disks, addresses := threeWithRecords(t)
 	recoverDisk(t, disks[2])
-	configs, opts := make([]node.Config, 2), make([]node.Options, 2)
+	configs, opts := make([]config.Config, 2), make([]node.Options, 2)
 	for i := range configs {
 		configs[i], opts[i] = joining(), options(t, disks[i])
 		configs[i].Cluster = addresses[i]

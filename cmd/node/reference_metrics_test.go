@@ -19,7 +19,9 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/troupe-mq/troupe/actors"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/exposition"
+	"github.com/troupe-mq/troupe/cmd/markdown"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/kafka"
@@ -29,9 +31,9 @@ func TestMetricsPageMatchesCode(t *testing.T) {
 	if _, err := os.ReadFile("/proc/self/io"); err != nil {
 		t.Skip("some metrics need the file /proc/self/io of Linux: ", err)
 	}
-	cfg := DefaultConfig()
+	cfg := config.Default()
 	listener, _ := NewTLSListener(t) // for the metrics of certificates
-	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{"/a"}, []Listener{listener}, "127.0.0.1:0", AdminOff
+	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = []string{"/a"}, []config.Listener{listener}, "127.0.0.1:0", config.AdminOff
 	n, err := Start(t.Context(), cfg, Options{FS: crashfs.New()})
 	if err != nil {
 		t.Fatal(err)
@@ -54,11 +56,11 @@ func TestMetricsPageMatchesCode(t *testing.T) {
 	// A metric without a series is on no page, so it would be missing from the tables unnoticed.
 	tables := strings.Join(slices.Collect(maps.Values(parts)), "")
 	for _, name := range slices.Concat(registeredNames(n.registry), expositionNames(t)) {
-		if !isOfLibrary(name) && !strings.Contains(tables, asCode("", name)) {
+		if !isOfLibrary(name) && !strings.Contains(tables, markdown.Code("", name)) {
 			t.Errorf("metric %s has no series in this test: give it one in metricsWithLabels or figuresOfEveryKind", name)
 		}
 	}
-	expectGenerated(t, "METRICS.md", parts)
+	markdown.CheckGenerated(t, "METRICS.md", parts)
 }
 
 // isOfLibrary reports whether a metric comes from Prometheus' library. These metrics depend on the system and on the version of Go.
@@ -176,13 +178,13 @@ func metricTable(t *testing.T, families map[string]*dto.MetricFamily) string {
 				labels[label.GetName()] = true
 			}
 		}
-		row := tableRow(asCode("", name), strings.ToLower(family.GetType().String()),
-			asCode(", ", slices.Sorted(maps.Keys(labels))...), asDescription(t, name, family.GetHelp()))
+		row := markdown.TableRow(markdown.Code("", name), strings.ToLower(family.GetType().String()),
+			markdown.Code(", ", slices.Sorted(maps.Keys(labels))...), markdown.Description(t, name, family.GetHelp()))
 		if strings.HasPrefix(name, "troupe_") {
 			own.WriteString(row)
 		} else {
 			others.WriteString(row)
 		}
 	}
-	return tableHead("Name", "Type", "Labels", "Meaning") + own.String() + others.String()
+	return markdown.TableHead("Name", "Type", "Labels", "Meaning") + own.String() + others.String()
 }

@@ -11,17 +11,16 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // Kubernetes keeps the volume of a pod when a cluster is scaled down, and gives it to a new pod when the cluster is scaled up.
-// The cluster has removed the broker on that volume, and refuses its directories. With keyRejoinMarker, such a broker empties
+// The cluster has removed the broker on that volume, and refuses its directories. With config.KeyRejoinMarker, such a broker empties
 // its directories, and joins as a new broker. It deletes no records, but sets its logs aside: if the broker was removed while
 // it was dead, an unclean election may have left the only copy here.
 //
 // Kubernetes also restarts the broker in the old pod, between the removal and the scale-down. That process must not join
 // again. It finds the marker, a file that lives as long as the pod.
-
-const keyRejoinMarker = "cluster.rejoin.marker"
 
 // errRejoin is the error of Start for a removed broker that joins its cluster as a new broker at its next start.
 var errRejoin = errors.New("the cluster has removed this broker: at its next start, it empties its directories and joins as a new broker")
@@ -33,13 +32,13 @@ type savedRemoval struct {
 
 // writeRejoinMarker creates the marker. Call it once the broker is registered.
 func (n *Node) writeRejoinMarker(context.Context) error {
-	marker := n.cfg.Static[keyRejoinMarker]
+	marker := n.cfg.Static[config.KeyRejoinMarker]
 	if marker == "" {
 		return nil
 	}
 	f, err := n.opts.FS.OpenFile(marker, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("%s: %w", keyRejoinMarker, err)
+		return fmt.Errorf("%s: %w", config.KeyRejoinMarker, err)
 	}
 	return f.Close()
 }
@@ -47,7 +46,7 @@ func (n *Node) writeRejoinMarker(context.Context) error {
 // rejoinIfRemoved returns the given error of a registration, unless the broker may rejoin. Then it saves that decision, and
 // returns errRejoin.
 func (n *Node) rejoinIfRemoved(refusal error) error {
-	marker := n.cfg.Static[keyRejoinMarker]
+	marker := n.cfg.Static[config.KeyRejoinMarker]
 	if marker == "" || len(n.cfg.Join) == 0 || !metadata.IsRemovedDirectory(refusal) {
 		return refusal
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
 )
@@ -40,7 +41,7 @@ func diskOfRemovedBroker(t *testing.T, decided string) *crashfs.FS {
 }
 
 func emptyRemoved(t *testing.T, fsys disk.FS) error {
-	n := &Node{cfg: Config{Data: []string{"/a", "/b"}}, opts: Options{FS: fsys}.complete(), log: slog.New(slog.DiscardHandler)}
+	n := &Node{cfg: config.Config{Data: []string{"/a", "/b"}}, opts: Options{FS: fsys}.complete(), log: slog.New(slog.DiscardHandler)}
 	return n.emptyRemovedDirectories(t.Context())
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/troupe-mq/troupe/cluster/settings"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
@@ -57,8 +58,8 @@ func newSettingProbe(t *testing.T) settingProbe {
 	return p
 }
 
-func loadSetting(key, value string) (node.Config, error) {
-	return node.LoadConfig(node.Sources{Flags: []node.Setting{{Key: key, Value: value, Origin: "--set"}}})
+func loadSetting(key, value string) (config.Config, error) {
+	return config.Load(config.Sources{Flags: []config.Setting{{Key: key, Value: value, Origin: "--set"}}})
 }
 
 // try returns the refusal of a setting, or nil.

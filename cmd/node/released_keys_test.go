@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // stillRefused lists the keys with values that the release ea97aa85 accepted without any effect, and that are refused now.
@@ -20,8 +20,8 @@ var stillRefused = strings.Fields(`
 // refusalOfNewBroker returns the error with which a setting stops a broker that belongs to no cluster yet, or nil.
 func refusalOfNewBroker(key, value string) error {
 	cfg, err := loadSetting(key, value)
-	if refusals := slices.DeleteFunc(cfg.Objections, func(o node.Objection) bool { return !o.Refusal }); len(refusals) > 0 {
-		return &node.RefusedError{Refusals: refusals}
+	if refusals := slices.DeleteFunc(cfg.Objections, func(o config.Objection) bool { return !o.Refusal }); len(refusals) > 0 {
+		return &config.RefusedError{Refusals: refusals}
 	}
 	return err
 }

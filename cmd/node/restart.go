@@ -5,12 +5,14 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // RunWithRestarts calls run, which starts a broker and returns once the broker has stopped. It calls run again if the broker has
 // ended to join another cluster (YieldedError, LeftBehindError), to use a disk that is mounted again (DirectoryBackError), or to
 // copy the metadata of its cluster (ErrOutdatedMetadata). It returns any other result, and each result after the end of ctx.
-func RunWithRestarts(ctx context.Context, cfg Config, log *slog.Logger, run func(Config) error) error {
+func RunWithRestarts(ctx context.Context, cfg config.Config, log *slog.Logger, run func(config.Config) error) error {
 	for {
 		err := run(cfg)
 		var left *LeftBehindError

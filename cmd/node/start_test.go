@@ -11,13 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
-func localConfig(data ...string) node.Config {
-	cfg := node.DefaultConfig()
-	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = data, node.ListenAt("127.0.0.1:0"), "127.0.0.1:0", node.AdminOff
+func localConfig(data ...string) config.Config {
+	cfg := config.Default()
+	cfg.Data, cfg.Listeners, cfg.Cluster, cfg.Admin = data, config.ListenAt("127.0.0.1:0"), "127.0.0.1:0", config.AdminOff
 	return cfg
 }
 
@@ -70,7 +71,7 @@ func TestFailedStartReturnsCause(t *testing.T) {
 
 func TestStartedNodeReportsReachableAddressAndAllDirectories(t *testing.T) {
 	cfg := localConfig("/a", "/b")
-	cfg.Listeners = node.ListenAt(":0")
+	cfg.Listeners = config.ListenAt(":0")
 	n, err := node.Start(t.Context(), cfg, node.Options{FS: crashfs.New()})
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +126,7 @@ func TestBusyAdminPortIsReplacedByFreePortUnlessConfigured(t *testing.T) {
 	if n.Ready().Admin == cfg.Admin {
 		t.Errorf("admin address = %s, want another one, since this port is in use", cfg.Admin)
 	}
-	cfg.Static = map[string]string{node.KeyAdmin: cfg.Admin}
+	cfg.Static = map[string]string{config.KeyAdmin: cfg.Admin}
 	if _, err := node.Start(t.Context(), cfg, node.Options{FS: crashfs.New()}); err == nil || !strings.Contains(err.Error(), "stop the process that uses this one") {
 		t.Errorf("error of Start = %v, want one that says to stop the other process, since the configured admin port is in use", err)
 	}

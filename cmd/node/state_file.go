@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -26,8 +27,8 @@ const (
 	// cluster address and the list of brokers to join. They are usually in a server.properties file of Kafka. The broker creates
 	// quorumFile only if its first directory is new.
 	quorumFile = "meeting.json"
-	// imageFile exists if the broker has followed the conventions of Kafka's images since its first start (config_upgraded.go).
-	imageFile = "image.json"
+	// imageFile exists if the broker has followed the conventions of Kafka's images since its first start (cmd/config/upgraded.go).
+	imageFile = config.ImageFile
 	// directoriesFile lists the directories that the broker has used.
 	directoriesFile = "directories.json"
 	// recoveryFile exists while "troupe cluster recover" runs, and after it was interrupted.
@@ -37,7 +38,7 @@ const (
 	historyFile = "recoveries.json"
 	// storesFile has the settings for the stores of listeners that were changed at run time (listener_stores.go). It can contain
 	// passwords, so only its owner may read it.
-	storesFile = "listeners.json"
+	storesFile = config.StoresFile
 
 	maxStateFileBytes = 1 << 20
 )

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -62,7 +63,7 @@ var httpPrefaces = [][4]byte{{'G', 'E', 'T', ' '}, {'H', 'E', 'A', 'D'}, {'P', '
 // browser returns a function that answers HTTP requests. The parameter "preface" has the bytes that were already read from the connection.
 func (s *wrongPort) browser(preface []byte) func(net.Conn) {
 	text := "This port of the broker does not speak HTTP. "
-	if s.admin == AdminOff {
+	if s.admin == config.AdminOff {
 		text += "The admin server is off: start the broker with --admin host:port.\n"
 	} else {
 		text += "The console and the metrics are at " + s.admin + "/\n"

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -67,7 +68,7 @@ func TestWrongPortAnswersWithAddressOfRightPort(t *testing.T) {
 }
 
 // expectToWait starts a broker that must wait for a cluster, and stops it once it has logged the reason.
-func expectToWait(t *testing.T, cfg node.Config, opts node.Options, said <-chan struct{}) {
+func expectToWait(t *testing.T, cfg config.Config, opts node.Options, said <-chan struct{}) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	started := make(chan error, 1)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/wire/slow"
@@ -49,7 +50,7 @@ func TestRecoveryIsRefusedWhileMostVotersAnswer(t *testing.T) {
 				if secured {
 					cfg.ClusterTLS = issue("broker")
 				}
-				n := startAll(t, []node.Config{cfg}, []node.Options{options(t, disk)})[0]
+				n := startAll(t, []config.Config{cfg}, []node.Options{options(t, disk)})[0]
 				o.nodes, o.addresses = append(o.nodes, n), append(o.addresses, n.Ready().Cluster)
 			}
 			eventually(t, "broker 3 knows three voters", func() bool { return len(o.nodes[2].Broker().Quorum().Voters) == 3 })

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage/archive"
 	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
@@ -107,7 +107,7 @@ func (p *backupPlace) resolve() (url string, access objects.Access, err error) {
 			SecretAccessKey: wire.NewSecret(os.Getenv("AWS_SECRET_ACCESS_KEY")), SessionToken: wire.NewSecret(os.Getenv("AWS_SESSION_TOKEN")),
 		}
 	} else {
-		cfg, err := node.LoadConfig(node.Sources{Environ: os.Environ(), File: p.file})
+		cfg, err := config.Load(config.Sources{Environ: os.Environ(), File: p.file})
 		if err != nil {
 			return "", access, err
 		}

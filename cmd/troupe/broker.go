@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/bench/chaos/inject"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 )
 
@@ -93,7 +94,7 @@ func newBroker(environ []string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		cfg, err := node.LoadConfig(node.Sources{Flags: settings, Environ: environ, File: flags.config})
+		cfg, err := config.Load(config.Sources{Flags: settings, Environ: environ, File: flags.config})
 		if err != nil {
 			return &usageError{err}
 		}
@@ -119,24 +120,24 @@ func checkSystem(system string) error {
 }
 
 func (f *brokerFlags) add(cmd *cobra.Command) {
-	defaults := node.DefaultConfig()
+	defaults := config.Default()
 	set := cmd.Flags()
-	set.StringArray("data", defaults.Data, "`directory` for the log ("+node.KeyData+"); repeat for more disks")
-	set.String("listen", defaults.Listeners[0].Address, "`address` to serve clients on ("+node.KeyListen+")")
-	set.String("advertise", "", "`address` for clients, if it differs from --listen ("+node.KeyAdvertise+")")
-	set.String("cluster", defaults.Cluster, "`address` for other brokers ("+node.KeyCluster+")")
-	set.StringSlice("join", nil, "--cluster `addresses` of brokers in the cluster to join ("+node.KeyJoin+")")
-	set.String("cluster-advertise", "", "`address` that other brokers use, if it differs from --cluster ("+node.KeyClusterAdvertise+")")
+	set.StringArray("data", defaults.Data, "`directory` for the log ("+config.KeyData+"); repeat for more disks")
+	set.String("listen", defaults.Listeners[0].Address, "`address` to serve clients on ("+config.KeyListen+")")
+	set.String("advertise", "", "`address` for clients, if it differs from --listen ("+config.KeyAdvertise+")")
+	set.String("cluster", defaults.Cluster, "`address` for other brokers ("+config.KeyCluster+")")
+	set.StringSlice("join", nil, "--cluster `addresses` of brokers in the cluster to join ("+config.KeyJoin+")")
+	set.String("cluster-advertise", "", "`address` that other brokers use, if it differs from --cluster ("+config.KeyClusterAdvertise+")")
 	set.String("node-id", "", "`id` of the broker, for example to replace a dead one (node.id)")
 	set.String("rack", "", "`rack` of the broker; replicas are spread over racks (broker.rack)")
-	set.String("cluster-key-file", "", "`file` with a gossip key on each line; the broker updates it ("+node.KeyClusterKeyFile+")")
-	set.String("cluster-tls-cert", "", "`file` with this broker's certificate for other brokers, in PEM ("+node.KeyClusterTLSCert+")")
-	set.String("cluster-tls-key", "", "`file` with the key of --cluster-tls-cert ("+node.KeyClusterTLSKey+")")
-	set.String("cluster-tls-ca", "", "`file` with the certificate of the brokers' certificate authority ("+node.KeyClusterTLSCA+")")
-	set.String("first-user", "", "`name` of a user for a new cluster, who may do everything ("+node.KeyFirstUser+")")
-	set.String("first-user-password-file", "", "`file` with the password of --first-user ("+node.KeyFirstUserPassword+")")
-	set.String("admin", defaults.Admin, "`address` of console and metrics ("+node.KeyAdmin+")")
-	set.String("chaos-token-file", "", "`file` with the token for injecting faults by the admin port ("+node.KeyChaosTokenFile+")")
+	set.String("cluster-key-file", "", "`file` with a gossip key on each line; the broker updates it ("+config.KeyClusterKeyFile+")")
+	set.String("cluster-tls-cert", "", "`file` with this broker's certificate for other brokers, in PEM ("+config.KeyClusterTLSCert+")")
+	set.String("cluster-tls-key", "", "`file` with the key of --cluster-tls-cert ("+config.KeyClusterTLSKey+")")
+	set.String("cluster-tls-ca", "", "`file` with the certificate of the brokers' certificate authority ("+config.KeyClusterTLSCA+")")
+	set.String("first-user", "", "`name` of a user for a new cluster, who may do everything ("+config.KeyFirstUser+")")
+	set.String("first-user-password-file", "", "`file` with the password of --first-user ("+config.KeyFirstUserPassword+")")
+	set.String("admin", defaults.Admin, "`address` of console and metrics ("+config.KeyAdmin+")")
+	set.String("chaos-token-file", "", "`file` with the token for injecting faults by the admin port ("+config.KeyChaosTokenFile+")")
 	set.StringVar(&f.config, "config", "", "`file` with settings: YAML, or a server.properties")
 	set.StringArrayVar(&f.set, "set", nil, "any setting, as `key=value`; may be repeated")
 	set.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
@@ -154,15 +155,15 @@ var settingFlags = []string{
 }
 
 // flagSettings returns the settings from flags. The settings of flags such as --listen come last, so they override --set.
-func flagSettings(cmd *cobra.Command, set []string) ([]node.Setting, error) {
-	var settings []node.Setting
+func flagSettings(cmd *cobra.Command, set []string) ([]config.Setting, error) {
+	var settings []config.Setting
 	for _, assignment := range set {
 		key, value, found := strings.Cut(assignment, "=")
 		if !found || key == "" {
 			// The error leaves out the value, which can be a password.
 			return nil, usagef("%s: write key=value, as in --set num.partitions=6", strings.TrimSpace("--set "+key))
 		}
-		settings = append(settings, node.Setting{Key: key, Value: value, Origin: "--set"})
+		settings = append(settings, config.Setting{Key: key, Value: value, Origin: "--set"})
 	}
 	for _, name := range settingFlags {
 		flag := cmd.Flags().Lookup(name)
@@ -173,7 +174,7 @@ func flagSettings(cmd *cobra.Command, set []string) ([]node.Setting, error) {
 		if list, ok := flag.Value.(pflag.SliceValue); ok {
 			value = strings.Join(list.GetSlice(), ",")
 		}
-		settings = append(settings, node.Setting{Key: name, Value: value, Origin: "--" + name})
+		settings = append(settings, config.Setting{Key: name, Value: value, Origin: "--" + name})
 	}
 	return settings, nil
 }
@@ -185,7 +186,7 @@ func flagSettings(cmd *cobra.Command, set []string) ([]node.Setting, error) {
 const ballastBytes = 32 << 20
 
 // serve runs a broker until a signal cancels ctx, or until the broker ends by itself.
-func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {
+func serve(ctx context.Context, cfg config.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	// If the process that reads the broker's output ends, the next write causes SIGPIPE. This signal must not end the broker.
 	signal.Ignore(syscall.SIGPIPE)
 	memory, imposed := node.MemoryLimit()
@@ -195,12 +196,12 @@ func serve(ctx context.Context, cfg node.Config, log brokerLog, manager serviceM
 	ballast := make([]byte, min(ballastBytes, memory/32))
 	defer runtime.KeepAlive(ballast)
 	go returnSpareMemory(ctx)
-	return node.RunWithRestarts(ctx, cfg, log.logger, func(cfg node.Config) error {
+	return node.RunWithRestarts(ctx, cfg, log.logger, func(cfg config.Config) error {
 		return serveOnce(ctx, cfg, memory, log, manager, stdout)
 	})
 }
 
-func serveOnce(ctx context.Context, cfg node.Config, memory int64, log brokerLog, manager serviceManager, stdout io.Writer) error {
+func serveOnce(ctx context.Context, cfg config.Config, memory int64, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	manager.starting()
 	options := node.Options{Logger: log.logger, LogLevels: log.levels, Version: readBuildInfo().Version, Memory: memory}
 	options.StopProgressed = manager.extendTimeout
@@ -272,7 +273,7 @@ func formatReady(ready *node.Ready) string {
 
 // allowFaults lets clients with the chaos token inject faults into the disks, the links and the clock of a broker. It returns a
 // function that must be called when the broker is ready.
-func allowFaults(cfg node.Config, options *node.Options) (serves func(node.Ready), err error) {
+func allowFaults(cfg config.Config, options *node.Options) (serves func(node.Ready), err error) {
 	injector, err := inject.New(cfg.Data[0])
 	if err != nil {
 		return nil, err

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/logs"
-	"github.com/troupe-mq/troupe/cmd/node"
 )
 
 // brokerLog is the log of a broker. Its levels can change while the broker runs.
@@ -17,9 +17,9 @@ type brokerLog struct {
 }
 
 // warnOfSettings logs the settings that the broker does not use. The broker itself logs its objections.
-func (l brokerLog) warnOfSettings(cfg node.Config) {
+func (l brokerLog) warnOfSettings(cfg config.Config) {
 	harmless := slices.DeleteFunc(slices.Clone(cfg.Ignored), func(key string) bool {
-		return slices.ContainsFunc(cfg.Objections, func(o node.Objection) bool { return o.Refusal && o.Key == key })
+		return slices.ContainsFunc(cfg.Objections, func(o config.Objection) bool { return o.Refusal && o.Key == key })
 	})
 	if len(harmless) > 0 {
 		l.logger.Warn("kafka settings without effect in troupe", "keys", harmless)
@@ -31,7 +31,7 @@ func (l brokerLog) warnOfSettings(cfg node.Config) {
 
 // refusalAsUsage gives the settings that a new broker refuses the exit code of all other wrong settings.
 func refusalAsUsage(err error) error {
-	if errors.As(err, new(*node.RefusedError)) {
+	if errors.As(err, new(*config.RefusedError)) {
 		return &usageError{err}
 	}
 	return err

@@ -11,23 +11,23 @@ import (
 	"strings"
 	"time"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // readyTimeout is how long troupe broker --is-ready waits for the answer of the running broker.
 const readyTimeout = 3 * time.Second
 
 // askReady returns an error unless the broker that runs on this machine with the given configuration is ready.
-func askReady(ctx context.Context, cfg node.Config) error {
+func askReady(ctx context.Context, cfg config.Config) error {
 	address, encrypted := cfg.Admin, cfg.AdminSecurity.TLS != nil
 	if cfg.AdminSecurity.Probes != "" {
 		address, encrypted = cfg.AdminSecurity.Probes, false
 	}
-	if address == node.AdminOff {
-		return errors.New(node.KeyAdmin + " is off, so the broker has no port that reports whether it is ready: set an address, or set " + node.KeyProbes)
+	if address == config.AdminOff {
+		return errors.New(config.KeyAdmin + " is off, so the broker has no port that reports whether it is ready: set an address, or set " + config.KeyProbes)
 	}
 	if encrypted && cfg.AdminSecurity.TLS.ClientAuth == tls.RequireAndVerifyClientCert {
-		return errors.New("the admin port demands a certificate, which this check does not have: set " + node.KeyProbes)
+		return errors.New("the admin port demands a certificate, which this check does not have: set " + config.KeyProbes)
 	}
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

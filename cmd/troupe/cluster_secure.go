@@ -14,8 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/input"
-	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -54,9 +54,9 @@ type securedBroker struct {
 	config  map[string]string // settings that differ from the defaults, without secrets
 	secrets []string          // keys of the settings with secrets
 	name    string            // name of its directory, if --add-broker has chosen one
-	plan    node.SecurePlan
-	hosts   []string       // names and IP addresses for its certificate
-	same    []node.Setting // settings that a new broker takes over from the present brokers
+	plan    config.SecurePlan
+	hosts   []string         // names and IP addresses for its certificate
+	same    []config.Setting // settings that a new broker takes over from the present brokers
 }
 
 const secureHelp = `Secure changes a running cluster from open ports to encryption and logins. Clients continue to work, and no
@@ -241,20 +241,20 @@ func (s *securing) planAll(ctx context.Context, c *client.Client) error {
 
 // planFor plans the change of one broker.
 func (s *securing) planFor(b *securedBroker) (err error) {
-	if b.plan, err = node.PlanSecurity(b.config, b.Host, s.authorizer, s.takenPorts(b)...); err != nil {
+	if b.plan, err = config.PlanSecurity(b.config, b.Host, s.authorizer, s.takenPorts(b)...); err != nil {
 		return fmt.Errorf("broker %d: %w", b.ID, err)
 	}
-	s.authorizer = s.authorizer || b.plan.Authorize || b.config[node.KeyAuthorizer] != ""
+	s.authorizer = s.authorizer || b.plan.Authorize || b.config[config.KeyAuthorizer] != ""
 	return nil
 }
 
 // takenPorts returns the present and the planned ports of the other brokers on the machine of a broker. Brokers on
 // different loopback addresses can have the same ports, unless one of them listens on all addresses.
 func (s *securing) takenPorts(b *securedBroker) (taken []uint16) {
-	_, everywhere := node.ConfiguredPorts(b.config)
+	_, everywhere := config.Ports(b.config)
 	for i := range s.brokers {
 		other := &s.brokers[i]
-		ports, otherEverywhere := node.ConfiguredPorts(other.config)
+		ports, otherEverywhere := config.Ports(other.config)
 		sameHost := slices.ContainsFunc(b.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
 		overlap := wire.IsLoopback(b.Host) && wire.IsLoopback(other.Host) && (everywhere || otherEverywhere)
 		if other.ID == b.ID || !sameHost && !overlap {
@@ -314,7 +314,7 @@ func askBroker(ctx context.Context, broker *client.Broker) (securedBroker, error
 			b.config[e.Name] = *e.Value
 		}
 	}
-	b.config[node.KeyCluster] = cmp.Or(b.config[node.KeyCluster], b.ClusterAddress)
+	b.config[config.KeyCluster] = cmp.Or(b.config[config.KeyCluster], b.ClusterAddress)
 	return b, err
 }
 
@@ -402,7 +402,7 @@ restarted brokers first try to connect to it with TLS, and then connect without 
 }
 
 // nextStep names the steps of the help text that are left for a broker.
-func nextStep(plan *node.SecurePlan) string {
+func nextStep(plan *config.SecurePlan) string {
 	switch {
 	case plan.Done(true):
 		return "none: done"

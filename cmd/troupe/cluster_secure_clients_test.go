@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/native/nativetest"
@@ -95,7 +95,7 @@ func TestClusterSecureFindsPermissionsThatClientsWithLoginLose(t *testing.T) {
 		"the command creates the super user": {true, false, limited},
 		"the command creates no user":        {true, true, append(limited, losingClient{admin, false, reads})},
 	} {
-		s := &securing{user: "admin", ownUsers: one.ownUsers, brokers: []securedBroker{{plan: node.SecurePlan{Open: []string{"OPEN"}, Authorize: one.authorize}}}}
+		s := &securing{user: "admin", ownUsers: one.ownUsers, brokers: []securedBroker{{plan: config.SecurePlan{Open: []string{"OPEN"}, Authorize: one.authorize}}}}
 		err := s.findLosses(t.Context(), c, []client.ConnectedClient{anonymous, reader, writer, elsewhere, free, admin})
 		if err != nil || !reflect.DeepEqual(s.losing, one.want) {
 			t.Errorf("%s: losing clients = %+v, %v; want %+v", name, s.losing, err, one.want)

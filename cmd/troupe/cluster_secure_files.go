@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -42,7 +42,7 @@ func (b *securedBroker) usedDirectory() string { return filepath.Base(installedD
 
 // installedDirectory returns the directory in which the settings of a broker expect certificateFile, or "".
 func installedDirectory(settings map[string]string) string {
-	for _, key := range []string{node.KeyClusterTLSCert, addedListener + "ssl.keystore.location"} {
+	for _, key := range []string{config.KeyClusterTLSCert, addedListener + "ssl.keystore.location"} {
 		if dir, _, found := strings.Cut(settings[key], "/"+certificateFile); found {
 			return dir
 		}
@@ -111,14 +111,14 @@ func (s *securing) create(ctx context.Context, c *client.Client) (created string
 
 // checkSuperUser returns an error if the cluster would have no super user after step 3, in which the brokers get an authorizer.
 func (s *securing) checkSuperUser(ctx context.Context, c *client.Client) error {
-	if !s.any(func(b *securedBroker) bool { return b.plan.Authorize && b.config[node.KeySuperUsers] == "" }) {
+	if !s.any(func(b *securedBroker) bool { return b.plan.Authorize && b.config[config.KeySuperUsers] == "" }) {
 		return nil
 	}
 	users, err := c.DescribeUsers(ctx, s.user)
 	if err == nil && len(users) == 0 {
 		return fmt.Errorf("step 3 switches permissions on, so one user must be allowed to do everything: "+
 			"name this user with --user, because there is no user %s; or set %s on all brokers",
-			s.user, node.KeySuperUsers)
+			s.user, config.KeySuperUsers)
 	}
 	return explain(err, "")
 }
@@ -131,7 +131,7 @@ func (s *securing) authority() (*certs.Authority, error) {
 		return certs.OpenAuthority(certs.Store{Setting: "--dir", Files: []string{certificate, private}})
 	}
 	for i := range s.brokers {
-		if b := &s.brokers[i]; b.config[node.KeyClusterTLSCert] != "" {
+		if b := &s.brokers[i]; b.config[config.KeyClusterTLSCert] != "" {
 			return nil, fmt.Errorf("broker %d has a certificate for other brokers already, "+
 				"and the new certificates need the same authority: give the --dir of the former run, "+
 				"or copy the certificate of this authority to %s, and its private key to %s",
@@ -157,9 +157,9 @@ func (s *securing) gossipKeys() ([]byte, error) {
 		return content, err
 	}
 	for i := range s.brokers {
-		if b := &s.brokers[i]; b.config[node.KeyClusterKeyFile] != "" {
+		if b := &s.brokers[i]; b.config[config.KeyClusterKeyFile] != "" {
 			return nil, fmt.Errorf("the brokers encrypt their gossip already: give the --dir of the former run, or copy the file %s of broker %d to %s",
-				b.config[node.KeyClusterKeyFile], b.ID, path)
+				b.config[config.KeyClusterKeyFile], b.ID, path)
 		}
 	}
 	content = []byte(randomText() + "\n")
@@ -233,7 +233,7 @@ func (s *securing) bothSettings(b *securedBroker) []byte {
 		settings = append(settings, one.Key, one.Value)
 	}
 	if b.plan.AddListener || b.ID == wire.NoBroker {
-		settings = append(settings, node.KeyListen, b.plan.Both.Listeners, node.KeyAdvertise, b.plan.Both.Advertised)
+		settings = append(settings, config.KeyListen, b.plan.Both.Listeners, config.KeyAdvertise, b.plan.Both.Advertised)
 	}
 	if b.plan.AddListener {
 		settings = append(settings,
@@ -248,7 +248,7 @@ func (s *securing) bothSettings(b *securedBroker) []byte {
 	}
 	if b.plan.Certificates {
 		settings = append(settings, s.linkSettings(b)...)
-		settings = append(settings, node.KeyClusterTLSOptional, "true")
+		settings = append(settings, config.KeyClusterTLSOptional, "true")
 	}
 	return properties("Step 1: the broker also serves clients and brokers with encryption and logins.", settings...)
 }
@@ -256,9 +256,9 @@ func (s *securing) bothSettings(b *securedBroker) []byte {
 // linkSettings returns the settings for TLS with other brokers.
 func (s *securing) linkSettings(b *securedBroker) []string {
 	return []string{
-		node.KeyClusterTLSCert, s.installed(b, certificateFile),
-		node.KeyClusterTLSKey, s.installed(b, privateKeyFile),
-		node.KeyClusterTLSCA, s.installed(b, authorityFile),
+		config.KeyClusterTLSCert, s.installed(b, certificateFile),
+		config.KeyClusterTLSKey, s.installed(b, privateKeyFile),
+		config.KeyClusterTLSCA, s.installed(b, authorityFile),
 	}
 }
 
@@ -267,18 +267,18 @@ func (s *securing) linkSettings(b *securedBroker) []string {
 func (s *securing) closedSettings(b *securedBroker) []byte {
 	var settings []string
 	if len(b.plan.Open) > 0 {
-		settings = append(settings, node.KeyListen, b.plan.Closed.Listeners, node.KeyAdvertise, b.plan.Closed.Advertised)
+		settings = append(settings, config.KeyListen, b.plan.Closed.Listeners, config.KeyAdvertise, b.plan.Closed.Advertised)
 	}
 	if b.plan.OnlyTLS {
-		settings = append(settings, node.KeyClusterTLSOptional, "false")
+		settings = append(settings, config.KeyClusterTLSOptional, "false")
 	}
 	if b.plan.GossipKey {
-		settings = append(settings, node.KeyClusterKeyFile, s.installed(b, gossipKeyFile))
+		settings = append(settings, config.KeyClusterKeyFile, s.installed(b, gossipKeyFile))
 	}
 	if b.plan.Authorize {
-		settings = append(settings, node.KeyAuthorizer, node.StandardAuthorizer, node.KeySuperUsers, s.superUsers(b))
-		if _, set := b.config[node.KeyOpenWithoutACL]; set {
-			settings = append(settings, node.KeyOpenWithoutACL, "false")
+		settings = append(settings, config.KeyAuthorizer, config.StandardAuthorizer, config.KeySuperUsers, s.superUsers(b))
+		if _, set := b.config[config.KeyOpenWithoutACL]; set {
+			settings = append(settings, config.KeyOpenWithoutACL, "false")
 		}
 	}
 	return properties("Step 3: the broker serves only clients that authenticate, and links only with brokers that have a certificate.", settings...)
@@ -286,7 +286,7 @@ func (s *securing) closedSettings(b *securedBroker) []byte {
 
 // superUsers returns the super users of a broker. They include the user that "troupe cluster secure" creates, if it creates one.
 func (s *securing) superUsers(b *securedBroker) string {
-	first, present := string(wire.UserPrincipal(s.user)), b.config[node.KeySuperUsers]
+	first, present := string(wire.UserPrincipal(s.user)), b.config[config.KeySuperUsers]
 	switch {
 	case present == "":
 		return first

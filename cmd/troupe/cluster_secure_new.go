@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/troupe-mq/troupe/cluster/gossip"
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -117,17 +117,17 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string) error {
 // serverSettings returns the complete configuration of a broker in a new cluster, except its log directories.
 func (s *securing) serverSettings(b *securedBroker, join []string) []byte {
 	settings := []string{
-		node.KeyListen, "SASL_SSL://0.0.0.0:" + clientPort,
-		node.KeyAdvertise, "SASL_SSL://" + net.JoinHostPort(b.Host, clientPort),
+		config.KeyListen, "SASL_SSL://0.0.0.0:" + clientPort,
+		config.KeyAdvertise, "SASL_SSL://" + net.JoinHostPort(b.Host, clientPort),
 		"ssl.keystore.location", s.installed(b, certificateFile) + "," + s.installed(b, privateKeyFile),
 		"sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256",
-		node.KeyAuthorizer, node.StandardAuthorizer,
-		node.KeyFirstUser, s.user,
-		node.KeyFirstUserPassword, s.installed(b, passwordFile),
-		node.KeyCluster, "0.0.0.0:" + clusterPort,
-		node.KeyClusterAdvertise, net.JoinHostPort(b.Host, clusterPort),
-		node.KeyJoin, strings.Join(join, ","),
-		node.KeyClusterKeyFile, s.installed(b, gossipKeyFile),
+		config.KeyAuthorizer, config.StandardAuthorizer,
+		config.KeyFirstUser, s.user,
+		config.KeyFirstUserPassword, s.installed(b, passwordFile),
+		config.KeyCluster, "0.0.0.0:" + clusterPort,
+		config.KeyClusterAdvertise, net.JoinHostPort(b.Host, clusterPort),
+		config.KeyJoin, strings.Join(join, ","),
+		config.KeyClusterKeyFile, s.installed(b, gossipKeyFile),
 	}
 	return properties("Clients need a user, and other brokers need a certificate.", append(settings, s.linkSettings(b)...)...)
 }
@@ -142,9 +142,9 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	present := &s.brokers[0]
 	if at, _, err := net.SplitHostPort(present.ClusterAddress); err == nil && wire.IsLoopback(at) && !wire.IsLoopback(host) {
 		return fmt.Errorf("other machines cannot reach the cluster port of broker %d, %s: "+
-			"restart the broker with another address in %s first", present.ID, present.ClusterAddress, node.KeyCluster)
+			"restart the broker with another address in %s first", present.ID, present.ClusterAddress, config.KeyCluster)
 	}
-	if present.config[node.KeyClusterTLSCert] == "" && !exists(filepath.Join(s.dir, authorityFile)) {
+	if present.config[config.KeyClusterTLSCert] == "" && !exists(filepath.Join(s.dir, authorityFile)) {
 		return errors.New("the brokers have no certificates for each other: run the command without --add-broker first")
 	}
 	authority, err := s.authority()
@@ -153,7 +153,7 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	}
 	added.config, added.name = present.config, s.unusedName(host)
 	taken := s.takenPorts(added)
-	if added.plan, added.same, err = node.PlanNewBroker(present.config, present.hosts, host, s.authorizer, taken...); err != nil {
+	if added.plan, added.same, err = config.PlanNewBroker(present.config, present.hosts, host, s.authorizer, taken...); err != nil {
 		return err
 	}
 	dir := s.directory(added)
@@ -183,7 +183,7 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	}
 	if hasOldGossipKey(ctx, c, keys) {
 		note(ctx, "the gossip key was replaced since %s was written: copy the file %s of another broker over %s", filepath.Join(s.dir, gossipKeyFile),
-			present.config[node.KeyClusterKeyFile], filepath.Join(dir, gossipKeyFile))
+			present.config[config.KeyClusterKeyFile], filepath.Join(dir, gossipKeyFile))
 	}
 	var join []string
 	for i := range s.brokers {
@@ -213,7 +213,7 @@ func (s *securing) unusedName(host string) string {
 // takeOver changes the settings that the new broker takes over from the present one. If a setting names a file in the
 // directory of the present broker, takeOver replaces it by the same file in the directory of the new broker. It
 // returns the settings that name files elsewhere, which the operator has to copy or create.
-func (s *securing) takeOver(added, present *securedBroker) (own []node.Setting) {
+func (s *securing) takeOver(added, present *securedBroker) (own []config.Setting) {
 	for i := range added.same {
 		one := &added.same[i]
 		if !strings.HasSuffix(one.Key, "store.location") {
@@ -229,7 +229,7 @@ func (s *securing) takeOver(added, present *securedBroker) (own []node.Setting) 
 
 // printOwnFiles lists what the new broker needs besides its directory. These are key stores and trust stores in other
 // places, and the settings with secrets, which the present brokers do not reveal.
-func printOwnFiles(out io.Writer, files []node.Setting, secrets []string, host string) error {
+func printOwnFiles(out io.Writer, files []config.Setting, secrets []string, host string) error {
 	var needs []string
 	for _, one := range files {
 		needs = append(needs, one.Key+": the file "+one.Value)

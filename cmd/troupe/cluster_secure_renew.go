@@ -17,7 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -146,7 +146,7 @@ func writtenSettings(dir string) map[string]string {
 // lostHosts returns the names for a certificate whose file is missing. The settings have all names only if they were
 // written before the broker's first start. For other brokers, they are the substitute for a cluster that does not answer.
 func (r *renewal) lostHosts(ctx context.Context, dir string, settings map[string]string) ([]string, error) {
-	address := settings[node.KeyClusterAdvertise]
+	address := settings[config.KeyClusterAdvertise]
 	if address == "" {
 		brokers, err := r.running()
 		if at := slices.IndexFunc(brokers, func(b client.Broker) bool { return r.directory(&securedBroker{Broker: b}) == dir }); at >= 0 {
@@ -154,13 +154,13 @@ func (r *renewal) lostHosts(ctx context.Context, dir string, settings map[string
 		}
 		note(ctx, "the names for %s come from its settings, and may lack that of its cluster port: %v",
 			dir, cmp.Or(err, errors.New("the cluster has no such broker")))
-		advertised := settings[node.KeyAdvertise]
+		advertised := settings[config.KeyAdvertise]
 		address = advertised[strings.LastIndex(advertised, "/")+1:] // the added listener is the last one
 	}
 	var b client.Broker
 	if b.Host, _, _ = net.SplitHostPort(address); b.Host == "" {
 		return nil, fmt.Errorf("%s is missing, and its names are unknown: copy it back from the broker, or add %s=HOST:PORT to %s",
-			filepath.Join(dir, certificateFile), node.KeyClusterAdvertise, filepath.Join(dir, bothFile))
+			filepath.Join(dir, certificateFile), config.KeyClusterAdvertise, filepath.Join(dir, bothFile))
 	}
 	return hostsOf(ctx, &b), nil
 }

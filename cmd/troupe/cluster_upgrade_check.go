@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/wire"
@@ -26,7 +27,7 @@ func upgradeProgress(ctx context.Context, c *client.Client) (client.Upgrade, err
 }
 
 // checkSettings adds the objections of this version to a configuration, and to the settings of the running brokers.
-func checkSettings(ctx context.Context, c *client.Client, cfg node.Config, u *doctor.Upgrade) {
+func checkSettings(ctx context.Context, c *client.Client, cfg config.Config, u *doctor.Upgrade) {
 	var described []client.ConfigEntry // by any broker
 	for i := range u.Cluster.Brokers {
 		b := &u.Cluster.Brokers[i]
@@ -38,7 +39,7 @@ func checkSettings(ctx context.Context, c *client.Client, cfg node.Config, u *do
 			note(ctx, "the settings of broker %d were not checked: %v", b.ID, err)
 			continue
 		}
-		b.Objections, described = node.ForDoctor(node.ObjectToRunning(entries)), entries
+		b.Objections, described = node.ForDoctor(config.ObjectToRunning(entries)), entries
 	}
 	u.Objections = node.ForDoctor(slices.Concat(cfg.Objections, cfg.ObjectToClusterValues(described)))
 }
@@ -46,7 +47,7 @@ func checkSettings(ctx context.Context, c *client.Client, cfg node.Config, u *do
 func newClusterUpgrade(bootstrap *string) *cobra.Command {
 	var (
 		check, asJSON bool
-		config        string
+		configFile    string
 	)
 	cmd := &cobra.Command{
 		Use:   "upgrade --check",
@@ -64,16 +65,16 @@ variables KAFKA_* and TROUPE_* of this shell count as part of that file; for var
 		Args: exactly(),
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "check the cluster, and change nothing")
-	cmd.Flags().StringVar(&config, "config", "", "also check this configuration `file` of a broker")
+	cmd.Flags().StringVar(&configFile, "config", "", "also check this configuration `file` of a broker")
 	jsonFlag(cmd, &asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !check {
 			return usagef("give --check; to upgrade, restart the brokers with the new version, one after the other, and then run troupe cluster finish-upgrade")
 		}
-		u := doctor.Upgrade{Newest: node.MetadataVersion, Config: config}
-		var cfg node.Config
-		if config != "" {
-			cfg, u.Invalid = node.LoadConfig(node.Sources{Environ: os.Environ(), File: config})
+		u := doctor.Upgrade{Newest: node.MetadataVersion, Config: configFile}
+		var cfg config.Config
+		if configFile != "" {
+			cfg, u.Invalid = config.Load(config.Sources{Environ: os.Environ(), File: configFile})
 		}
 		err := withClient(cmd.Context(), *bootstrap, func(ctx context.Context, c *client.Client) (err error) {
 			if u.Cluster, err = readCluster(ctx, c); err != nil {

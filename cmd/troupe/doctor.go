@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/disk"
@@ -51,9 +52,9 @@ const (
 
 func newDoctor(std streams) *cobra.Command {
 	var (
-		bootstrap, config, only string
-		data                    []string
-		asJSON                  bool
+		bootstrap, configFile, only string
+		data                        []string
+		asJSON                      bool
 	)
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -81,7 +82,7 @@ it writes and removes a small file in each data directory.`,
 	bootstrapFlag(cmd.Flags(), &bootstrap)
 	jsonFlag(cmd, &asJSON)
 	cmd.Flags().StringArrayVar(&data, "data", nil, "data `directory` of the broker on this machine; repeat for more disks")
-	cmd.Flags().StringVar(&config, "config", "", "configuration `file` of the broker on this machine")
+	cmd.Flags().StringVar(&configFile, "config", "", "configuration `file` of the broker on this machine")
 	cmd.Flags().StringVar(&only, "only", "", "check only one `part`: machine or cluster")
 	completeFlag(cmd, "only", partMachine, partCluster)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -108,8 +109,8 @@ it writes and removes a small file in each data directory.`,
 		var machine *doctor.Machine
 		var settings []doctor.Finding
 		reported := cluster != nil && cluster.Reports()
-		if only == partMachine || only == "" && (len(data) > 0 || config != "" || local && !reported) {
-			if machine, settings, err = examineMachine(data, config, std.now); err != nil {
+		if only == partMachine || only == "" && (len(data) > 0 || configFile != "" || local && !reported) {
+			if machine, settings, err = examineMachine(data, configFile, std.now); err != nil {
 				return err
 			}
 		}
@@ -197,17 +198,17 @@ func printFindings(w io.Writer, result *doctorJSON) error {
 
 // examineMachine collects the facts about this machine, and checks the settings of its broker. Without --data, it takes
 // the data directories from the environment, the configuration file or the default.
-func examineMachine(data []string, config string, now func() time.Time) (_ *doctor.Machine, settings []doctor.Finding, _ error) {
-	if len(data) == 0 || config != "" {
-		cfg, err := node.LoadConfig(node.Sources{Environ: os.Environ(), File: config})
+func examineMachine(data []string, configFile string, now func() time.Time) (_ *doctor.Machine, settings []doctor.Finding, _ error) {
+	if len(data) == 0 || configFile != "" {
+		cfg, err := config.Load(config.Sources{Environ: os.Environ(), File: configFile})
 		if err != nil {
 			return nil, nil, &usageError{err}
 		}
 		if len(data) == 0 {
 			data = cfg.Data
 		}
-		settings = doctor.CheckSettings(cmp.Or(config, "environment"), node.ForDoctor(cfg.Objections))
-		settings = append(settings, doctor.CheckCertificates(cmp.Or(config, "environment"), cfg.CertificateConcerns(now))...)
+		settings = doctor.CheckSettings(cmp.Or(configFile, "environment"), node.ForDoctor(cfg.Objections))
+		settings = append(settings, doctor.CheckCertificates(cmp.Or(configFile, "environment"), cfg.CertificateConcerns(now))...)
 	}
 	memory, limited := node.MemoryLimit()
 	return doctor.ReadMachine(data, disk.OpenFileLimit(), memory, limited, now), settings, nil

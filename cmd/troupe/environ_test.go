@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 )
 
 // variableName matches the name of an environment variable in double quotes, as in Go code. Help texts and comments have
 // the names without quotes.
-var variableName = regexp.MustCompile(`"(` + node.EnvironmentPrefix + `[A-Z_]+)"`)
+var variableName = regexp.MustCompile(`"(` + config.EnvironmentPrefix + `[A-Z_]+)"`)
 
 // The environment of a broker may also contain the variables for the other commands of troupe. This test finds the names of
 // these variables in the source code, so it covers new variables, too.
@@ -39,10 +39,10 @@ func TestBrokerIgnoresEnvironmentVariablesOfOtherCommands(t *testing.T) {
 	}
 	delete(names, "TROUPE_BACKUP_KEY") // a setting of the broker, which "backup verify" reads too
 	for name := range names {
-		config, err := node.LoadConfig(node.Sources{Environ: []string{name + "=a"}})
-		if err != nil || len(config.Static) != 0 || len(config.Ignored) != 0 {
-			t.Errorf("LoadConfig with %s: keys %v, ignored keys %v, error %v; want none: add the variable to isForeign in package node",
-				name, config.Static, config.Ignored, err)
+		cfg, err := config.Load(config.Sources{Environ: []string{name + "=a"}})
+		if err != nil || len(cfg.Static) != 0 || len(cfg.Ignored) != 0 {
+			t.Errorf("config.Load with %s: keys %v, ignored keys %v, error %v; want none: add the variable to isForeign in package config",
+				name, cfg.Static, cfg.Ignored, err)
 		}
 	}
 }

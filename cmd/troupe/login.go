@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/input"
-	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -69,12 +69,12 @@ func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	if std == nil {
 		std = &streams{in: strings.NewReader(""), err: io.Discard}
 	}
-	config := &commandConfig{flags: cmd.Flags()}
-	config.supplyBootstrap()
-	ctx := context.WithValue(cmd.Context(), commandConfigKey{}, config)
+	configFile := &commandConfig{flags: cmd.Flags()}
+	configFile.supplyBootstrap()
+	ctx := context.WithValue(cmd.Context(), commandConfigKey{}, configFile)
 	return context.WithValue(ctx, securedKey{}, sync.OnceValues(func() (secured, error) {
-		config.noteOverride(std.err)
-		return readLogin(cmd, *std, config)
+		configFile.noteOverride(std.err)
+		return readLogin(cmd, *std, configFile)
 	}))
 }
 
@@ -89,13 +89,13 @@ func secure(ctx context.Context, cfg *client.Config) error {
 	return err
 }
 
-func readLogin(cmd *cobra.Command, std streams, config *commandConfig) (s secured, err error) {
+func readLogin(cmd *cobra.Command, std streams, configFile *commandConfig) (s secured, err error) {
 	set := cmd.Flags()
 	if set.Lookup(flagLogin) == nil {
 		return s, nil
 	}
 	value := func(flag string) string { return set.Lookup(flag).Value.String() }
-	settings, err := config.read()
+	settings, err := configFile.read()
 	if err != nil {
 		return s, err
 	}
@@ -123,7 +123,7 @@ func readLogin(cmd *cobra.Command, std streams, config *commandConfig) (s secure
 
 // readSettings returns the values in a configuration file by their keys.
 func readSettings(path string) (map[string]string, error) {
-	listed, err := node.ReadConfigFile(path)
+	listed, err := config.ReadFile(path)
 	settings := make(map[string]string, len(listed))
 	for _, one := range listed {
 		settings[one.Key] = one.Value

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
@@ -18,7 +19,7 @@ import (
 type Broker struct {
 	ID        int32 // broker id, if the brokers have joined in their order
 	Host      string
-	Config    node.Config
+	Config    config.Config
 	SyncDelay time.Duration         // time for each sync
 	WrapFS    func(disk.FS) disk.FS // adds faults that faultfs lacks; may be nil
 

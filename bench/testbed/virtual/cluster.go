@@ -5,7 +5,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/troupe-mq/troupe/cmd/node"
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
@@ -34,9 +34,9 @@ func (w *World) NewCluster(brokers int, settings map[string]string) *Cluster {
 
 // Add returns a further broker, which joins the founder once it is started. Broker 3 of the second cluster runs on 127.0.2.3.
 func (c *Cluster) Add() *Broker {
-	b := &Broker{ID: int32(len(c.Brokers) + 1), Config: node.DefaultConfig(), world: c.World, disk: crashfs.New()}
+	b := &Broker{ID: int32(len(c.Brokers) + 1), Config: config.Default(), world: c.World, disk: crashfs.New()}
 	b.Host = fmt.Sprintf("127.0.%d.%d", c.number, b.ID)
-	b.Config.Listeners, b.Config.Cluster, b.Config.Admin = node.ListenAt(b.Host+":9092"), b.Host+":7946", node.AdminOff
+	b.Config.Listeners, b.Config.Cluster, b.Config.Admin = config.ListenAt(b.Host+":9092"), b.Host+":7946", config.AdminOff
 	b.Config.Data, b.Config.Static = []string{Data}, map[string]string{}
 	maps.Copy(b.Config.Static, c.settings)
 	if len(c.Brokers) > 0 {

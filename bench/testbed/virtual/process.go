@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/storage/objects"
@@ -18,7 +19,7 @@ import (
 // disk, socket, store or log.
 type process struct {
 	world   *World
-	cfg     node.Config
+	cfg     config.Config
 	options node.Options
 	faults  *faultfs.FS
 	sockets *endpoint
@@ -63,7 +64,7 @@ func (p *process) run() {
 	p.sockets.end(false)
 }
 
-func (p *process) serve(cfg node.Config) error {
+func (p *process) serve(cfg config.Config) error {
 	time.Sleep(time.Millisecond) // endless restarts must not stop the clock
 	options := p.options
 	options.Cluster, options.ClusterPackets = p.sockets.listen(cfg.Cluster), p.sockets.listenPackets(cfg.Cluster)
