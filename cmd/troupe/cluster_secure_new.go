@@ -106,6 +106,7 @@ func (s *securing) newCluster(cmd *cobra.Command, hosts []string) error {
 	_, err = fmt.Fprintf(out, `%[1]s: created, with a directory for each broker
 
 1. Copy the directory of each broker to its machine, %[2]s to %[3]s, and so on.
+   The user who runs the broker must be able to read the copy.
 2. Start each broker:
      troupe broker --data /var/lib/troupe --config %[4]s
 3. Log in as the user %[5]s, who may do everything:
@@ -191,8 +192,8 @@ func (s *securing) addBroker(ctx context.Context, cmd *cobra.Command, c *client.
 	}
 	if _, err = fmt.Fprintf(out, `%s: created, with a certificate for %s
 
-Copy the directory to %s on the machine of the new broker. Then start the broker with its settings, and with the list
-of the other brokers:
+Copy the directory to %s on the machine of the new broker, so that the user who runs the broker can read it.
+Then start the broker with its settings, and with the list of the other brokers:
   cat %s >> server.properties
   troupe broker --config server.properties --join %s
 `, dir, strings.Join(added.hosts, " "), s.install, files, strings.Join(join, ",")); err != nil {
