@@ -97,6 +97,9 @@ func defaultOf(k settings.Key) string {
 	if k.Unset || k.Default == "" {
 		return ""
 	}
+	if k.Name == settings.KeyBalanceMode { // see metadata.FoundCluster
+		return "`full` in a new cluster, otherwise " + markdown.Code("", k.Default)
+	}
 	if readable := amount.Readable(k.Name, k.Default); readable != "" {
 		return markdown.Code("", k.Default) + " (" + readable + ")"
 	}
