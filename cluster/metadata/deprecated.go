@@ -1,11 +1,12 @@
 package metadata
 
 import (
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// This file keeps the names that have moved to package settings, for programs outside this module.
+// This file keeps released names for programs outside this module. Most have moved to package settings.
 
 // ConfigKey has moved.
 //
@@ -174,3 +175,27 @@ func NearestBrokerKey(key string) string { return settings.NearestBrokerKey(key)
 //
 // Deprecated: Use [settings.NearestTopicKey].
 func NearestTopicKey(key string) string { return settings.NearestTopicKey(key) }
+
+// CopiesAccess calls [mirror.Mirror.CopiesAccess].
+//
+// Deprecated: Use [mirror.Mirror.CopiesAccess].
+func (*Image) CopiesAccess(m *mirror.Mirror) bool { return m.CopiesAccess() }
+
+// RestoresUntiered reports whether a restore has to turn off the tiering of a topic.
+//
+// Deprecated: The answer to a restore has a note for such a topic.
+func (l *Local) RestoresUntiered(saved *SavedTopic, override []Setting) bool {
+	_, untiered := l.restoredSettings(saved, override, l.sources())
+	return untiered
+}
+
+// Value returns the value that a key had when the backup was made, or "".
+//
+// Deprecated: Read Configs and Inherited.
+func (t *SavedTopic) Value(key string) string {
+	value, own := setting(t.Configs, key)
+	if !own {
+		value, _ = setting(t.Inherited, key)
+	}
+	return value
+}
