@@ -109,9 +109,11 @@ func (l *Log) write(cfg *LogConfig, batches []byte, next wire.Offset) error {
 		return err
 	}
 
+	journaled := l.bytesForJournal(cfg, s, f, batches)
 	l.mu.Lock()
 	l.publishAppend(cfg, s, batches, next)
 	taken := l.markDirty(s, f)
+	l.addEntry(s, journaled)
 	l.mu.Unlock()
 
 	switch {

@@ -65,14 +65,19 @@ func (d *Dir) saveLowering(number uint64) error {
 	}
 	d.keeper.ticking.Lock()
 	defer d.keeper.ticking.Unlock()
-	if d.isLoweringSaved(number) {
-		return nil // another goroutine has written the files meanwhile
-	}
-	err := d.writeCheckpoints()
+	err := d.writeLowering(number)
 	if disk.IsFull(err) {
 		d.becomeFull()
 	}
 	return err
+}
+
+// writeLowering writes the checkpoint files, unless the lowering is saved. The caller holds keeper.ticking.
+func (d *Dir) writeLowering(number uint64) error {
+	if d.isLoweringSaved(number) {
+		return nil
+	}
+	return d.writeCheckpoints()
 }
 
 // Bits of Dir.due: the checkpoint files whose content has changed.
@@ -82,6 +87,7 @@ const (
 	dueWatermarks
 	dueBoots
 	dueCleaned
+	dueJournal // not in dueAll: data format 1 lacks this file
 
 	dueAll = dueStarts | dueRecovery | dueWatermarks | dueBoots | dueCleaned
 )
@@ -121,6 +127,12 @@ func (d *Dir) writeCheckpoints() error {
 		}
 		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, f.name), content, disk.Durably); err != nil {
 			d.due.Or(due)
+			return err
+		}
+	}
+	if due&dueJournal != 0 {
+		if err := d.journal.writeCheckpoint(); err != nil {
+			d.due.Or(dueJournal)
 			return err
 		}
 	}

@@ -57,6 +57,10 @@ func (c *compaction) swap(group []source, o *output) error {
 	if err := c.savePurged(); err != nil {
 		return err
 	}
+	// The group lies below the recovery point, so its entries in the journal are settled.
+	if err := l.dir.writeLowering(l.dir.journal.mark(l.name)); err != nil {
+		return c.fatal(err)
+	}
 	if err := o.file.Close(); err != nil {
 		return c.fatal(err)
 	}

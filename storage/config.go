@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -48,7 +49,8 @@ type LogConfig struct {
 	// LeaderEpoch is the partition's present leader epoch, or 0 if it is unknown. It shows how large a step between the epochs of
 	// two batches can be after a restore (epoch_repair.go).
 	LeaderEpoch wire.LeaderEpoch
-	// Synced receives the result of each sync of the log. The syncer's goroutine calls Synced, which must not block.
+	// Synced receives the result of each sync of the log. The syncer and the journal's committer both call Synced, so results can
+	// overtake each other. Synced must not block.
 	Synced func(Synced)
 	// Damaged is called after damage was found in the log, or was removed together with its segment. Log.Damaged
 	// returns whether any damage is left. Damaged runs on the keeper's goroutine, or on the goroutine that closes the
@@ -118,6 +120,7 @@ func (c LogConfig) Validate() error {
 // DirConfig configures a log directory.
 type DirConfig struct {
 	ReserveBytes        int64            // free space below which appends are refused; 0: no reserve
+	JournalBytes        int64            // size of the journal; 0: no journal. See Dir.AllowJournal
 	CheckpointInterval  time.Duration    // time between two writes of the recovery points
 	MaxOpenFiles        int              // limit of open files of segments and indexes; files in use or with unsynced writes stay open even above this limit
 	OpenConcurrency     int              // maximum number of logs that are opened at the same time
@@ -140,6 +143,7 @@ type Cleaning struct {
 func DefaultDirConfig() DirConfig {
 	return DirConfig{
 		ReserveBytes:        256 << 20,
+		JournalBytes:        128 << 20,
 		CheckpointInterval:  time.Second,
 		MaxOpenFiles:        max(64, disk.OpenFileLimit()/4),
 		OpenConcurrency:     4,
@@ -156,6 +160,8 @@ func (c DirConfig) Validate() error {
 		return errors.New("a log directory needs a clock")
 	case c.ReserveBytes < 0:
 		return fmt.Errorf("the disk reserve is %d bytes: want 0 or more", c.ReserveBytes)
+	case c.JournalBytes != 0 && (c.JournalBytes < journal.MinBytes || c.JournalBytes > journal.MaxBytes):
+		return fmt.Errorf("the journal has %d bytes: want 0, or %d to %d", c.JournalBytes, journal.MinBytes, int64(journal.MaxBytes))
 	case c.CheckpointInterval <= 0:
 		return fmt.Errorf("the checkpoint interval is %s: want more than 0", c.CheckpointInterval)
 	case c.MaxOpenFiles < 1:

@@ -103,6 +103,7 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 	if err := d.fsys.Rename(filepath.Join(d.path, at.String()), to); err != nil {
 		return err
 	}
+	d.journal.settleDeleted(at.String())
 	if mark == deletedDirMark {
 		d.keeper.remove(nil, to)
 	}

@@ -29,6 +29,8 @@ type Dir struct {
 	files   *fileCache
 	syncer  *syncer
 	keeper  *keeper
+	journal *sharedJournal
+	trimmer *trimmer
 	scrub   *scrubber
 	cleaner *cleaner
 	opener  workQueue
@@ -46,7 +48,7 @@ type Dir struct {
 	lowerings      atomic.Uint64 // number of calls of noteLowering
 	savedLowerings atomic.Uint64 // value of Dir.lowerings when the last successful writeCheckpoints began
 
-	background sync.WaitGroup // keeper, scrubber and cleaner
+	background sync.WaitGroup // keeper, trimmer, scrubber and cleaner
 	stopping   chan struct{}  // closed when they must stop
 
 	// Dir.boot identifies one boot of the machine together with one mount of the volume. After a process has crashed, the
@@ -57,6 +59,7 @@ type Dir struct {
 	pagesLost bool
 	// earlierRecovery has the recovery points that OpenDir has read. It never changes.
 	earlierRecovery offsetCheckpoint
+	journalDamage   error // see Dir.JournalDamage
 
 	pagesDropped atomic.Bool // a write failed, so boot-checkpoint must be removed: see removeBootCheckpoint
 	failOnce     sync.Once
@@ -79,7 +82,7 @@ const (
 	closeConcurrency = 64
 )
 
-// OpenDir creates a log directory if there is none, locks it and reads its checkpoints. It opens no logs.
+// OpenDir creates a log directory if there is none, locks it, reads its checkpoints and replays its journal. It opens no logs.
 func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -113,11 +116,17 @@ func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, 
 		return nil, errors.Join(err, lock.Close())
 	}
 	d.syncer, d.keeper, d.scrub, d.cleaner = newSyncer(d), newKeeper(d), &scrubber{d}, newCleaner(d)
-	d.truncator = newTruncator(d)
+	d.truncator, d.journal = newTruncator(d), newSharedJournal(d)
+	d.trimmer = &trimmer{dir: d, journal: d.journal}
+	if err := d.replayJournal(); err != nil {
+		d.syncer.closeVolume()
+		return nil, errors.Join(fmt.Errorf("its journal cannot be replayed: %w", err), lock.Close())
+	}
 	d.keeper.remove(nil, d.leftovers()...)
 	d.checkSpace()
 	go d.syncer.run()
 	d.background.Go(d.keeper.run)
+	d.background.Go(d.trimmer.run)
 	d.background.Go(d.scrub.run)
 	d.background.Go(d.cleaner.run)
 	return d, nil
@@ -196,17 +205,22 @@ func (d *Dir) Identity() Identity {
 	return d.identity
 }
 
-// SaveIdentity writes meta.json durably. The directory id cannot be changed.
+// SaveIdentity writes meta.json durably. The directory id cannot be changed, and the version stays.
 func (d *Dir) SaveIdentity(id Identity) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if id.DirectoryID != d.identity.DirectoryID {
 		return fmt.Errorf("log directory %s has id %s, which cannot be changed to %s", d.path, d.identity.DirectoryID, id.DirectoryID)
 	}
+	id.Version = d.identity.Version
+	return d.replaceIdentity(id)
+}
+
+// replaceIdentity writes meta.json durably. The caller holds the mutex.
+func (d *Dir) replaceIdentity(id Identity) error {
 	if err := d.Err(); err != nil {
 		return err
 	}
-	id.Version = metaVersion
 	if err := saveIdentity(d.fsys, d.path, id); err != nil {
 		if !isTemporary(err) {
 			d.fail(err)
@@ -300,10 +314,7 @@ func (d *Dir) admit(n int) error {
 	}
 	if d.cfg.ReserveBytes > 0 && d.unchecked.Add(int64(n)) > d.cfg.ReserveBytes/8 {
 		d.unchecked.Store(0)
-		select {
-		case d.keeper.wake <- struct{}{}:
-		default:
-		}
+		notify(d.keeper.wake)
 	}
 	return nil
 }
@@ -378,6 +389,7 @@ func (d *Dir) close(closeLog func(*Log) error) error {
 	errs := inParallel(len(open), closeConcurrency, func(i int) error { return closeLog(open[i]) })
 	d.truncator.stop()
 	d.keeper.tick()
+	d.trimmer.close()
 	d.syncer.stop()
 	return errors.Join(d.Err(), errors.Join(errs...), d.lock.Close())
 }

@@ -3,31 +3,34 @@
 // package wal. The rules of replication are in the packages of the directory cluster.
 //
 //	log directory (Dir: one lock, one disk; the first failed write takes it offline)
-//	  meta.json  .lock  recovery-point-offset-checkpoint ...
+//	  meta.json  .lock  journal  journal-checkpoint  recovery-point-offset-checkpoint ...
 //	  orders-3/ (Log)
 //	    00000000000000000000.log  .index  .timeindex        sealed segment; .txnindex if it has transactions
 //	    00000000000000004711.log                            active segment: the only one that grows
 //	    00000000000000004711.snapshot                       state of the producers at that offset
 //	    leader-epoch-checkpoint  leader-epoch-checksum  partition.metadata
 //
-// These goroutines work on logs. Each directory has its own syncer, truncator, keeper, cleaner and scrubber:
+// These goroutines work on logs. Each directory has one of each, except for the appenders and readers:
 //
 //	appender   the replica actor: it appends batches to the page cache, and requests syncs and truncations
 //	syncer     fsyncs logs, and reports the result to LogConfig.Synced
+//	committer  makes small appends durable in the journal that the logs share, and also reports to LogConfig.Synced
+//	trimmer    creates the journal, and frees room in it
 //	truncator  truncates and resets logs, and reports the result to LogConfig.Truncated
 //	keeper     writes indexes and checkpoints, removes files, checks the free space
 //	cleaner    compacts logs, at a limited rate
 //	scrubber   slowly verifies the checksums of all batches, to find damage on the disk
 //	readers    any goroutine: Read returns a part of a file, not a copy
 //
-// Four offsets describe a log. The last three are exclusive ends:
+// Five offsets describe a log. The last four are exclusive ends:
 //
 //	StartOffset       the first offset that the log keeps
 //	recovery point    end of the records that recovery need not verify: they were fsynced before the last checkpoint
-//	FlushedOffset     end of the fsynced records
+//	synced offset     end of the records that are fsynced in the segments
+//	FlushedOffset     end of the records that are fsynced in the segments or in the journal
 //	EndOffset         end of the written records: the offset that the next record gets
 //
-//	recovery point <= FlushedOffset <= EndOffset         StartOffset <= EndOffset
+//	recovery point <= synced offset <= FlushedOffset <= EndOffset         StartOffset <= EndOffset
 //
 // Invariants:
 //   - Records below an offset that was reported in Synced are on the disk. They are removed only by retention,
@@ -50,7 +53,7 @@
 //   - A read_committed consumer gets a complete list of the aborted transactions among its records, or an error. This
 //     is true even if the index file could not be written (transactions.go).
 //   - Indexes, snapshots and checkpoints are caches. If one of them is missing or malformed, recovery or a lookup takes
-//     longer, but no record is lost.
+//     longer, but no record is lost. The journal and its checkpoint are no caches: their loss makes all logs short.
 //   - Read does not copy records but lends them: it returns a part of a file. The file stays open until the caller
 //     releases this part. Before Read lends bytes, it verifies their checksums, unless this process wrote or verified them
 //     less than an hour ago. After damage was found in a file, Read verifies each part of the file again (trust.go).
@@ -60,6 +63,7 @@
 // The files have Apache Kafka's format, so Kafka's tools read them. FORMAT.md describes every byte.
 //
 // Begin with log.go, append.go and roll.go, which begins new segments; then read.go, syncer.go, recover.go and keeper.go.
+// journal.go explains how small appends share their disk writes.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
 // move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.

@@ -70,6 +70,7 @@ func (k *keeper) run() {
 			if deleted := k.maintain(); len(deleted) > 0 {
 				remover.do(func() { k.dir.removeAll(deleted...) })
 			}
+			notify(k.dir.journal.wake)
 		}
 	}
 }
@@ -134,9 +135,10 @@ func (k *keeper) maintain() (deleted []string) {
 		return nil
 	}
 	k.mu.Lock()
-	tracked, snapshots, reindexed, removals := k.tracked, k.snapshots, k.reindexed, k.removals
-	k.tracked, k.snapshots, k.reindexed, k.removals = nil, nil, nil, nil
+	snapshots, reindexed, removals := k.snapshots, k.reindexed, k.removals
+	k.snapshots, k.reindexed, k.removals = nil, nil, nil
 	k.mu.Unlock()
+	tracked := k.takeTracked() // after the removals, so that the epochs of their logs are saved first
 
 	for _, job := range snapshots {
 		if !job.log.closed.Load() {
@@ -177,6 +179,14 @@ func (k *keeper) maintain() (deleted []string) {
 		}
 	}
 	return deleted
+}
+
+func (k *keeper) takeTracked() []*Log {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	tracked := k.tracked
+	k.tracked = nil
+	return tracked
 }
 
 // removeAll removes files and directories. After a failure, the next start tries again.

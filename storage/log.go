@@ -23,13 +23,14 @@ func (r LogRef) name() partitionName { return partitionName{r.Topic, r.Partition
 // Log is one partition's log: record batches in segments.
 //
 //	StartOffset ......... FlushedOffset ................. EndOffset
-//	first offset kept     end of the fsynced part         offset of the next record
+//	first offset kept     end of the durable part         offset of the next record
 //
 // One goroutine at a time, the appender, may call Append, AppendReplicated, AdvanceStart, ApplyRetention, RequestSync,
 // RequestTruncate and Close. Any goroutine may call everything else.
 type Log struct {
 	dir        *Dir
 	ref        LogRef
+	name       string // name of the log's directory
 	path       string
 	generation atomic.Uint64
 	config     atomic.Pointer[LogConfig]
@@ -37,6 +38,7 @@ type Log struct {
 	start       atomic.Int64
 	end         atomic.Int64
 	flushed     atomic.Int64
+	synced      atomic.Int64 // end of the records that are durable without the journal
 	hw          atomic.Int64
 	stable      atomic.Int64 // first offset of the oldest open transaction; see SetStableOffset
 	holds       atomic.Int64 // number of Holds
@@ -60,7 +62,7 @@ type Log struct {
 	lastSync chan error // result of the last sync, which Close waits for
 
 	// Used by the appender alone.
-	requested     wire.Offset // end of the log at the last RequestSync
+	requested     wire.Offset // end of the log at the last RequestSync or entry in the journal
 	sinceSnapshot int64       // bytes appended since the last producer snapshot
 	stamped       int64       // the last append time that was saved, ms; see appended_at.go
 	stampedIn     *segment    // the segment of the batch with this append time
@@ -68,6 +70,7 @@ type Log struct {
 	mu               sync.RWMutex
 	segments         []*segment // never empty; only the last one grows
 	epochs           leaderEpochs
+	journal          journalState
 	dirDirty         bool             // a segment file was created since the directory was last synced
 	unindexed        []*segment       // sealed segments whose index files are not written yet
 	flushedSize      int64            // position of the flushed offset in the last segment; -1: unknown, or in an earlier segment
@@ -111,7 +114,7 @@ func (l *Log) StartOffset() wire.Offset { return wire.Offset(l.start.Load()) }
 // EndOffset returns the offset that the next record gets.
 func (l *Log) EndOffset() wire.Offset { return wire.Offset(l.end.Load()) }
 
-// FlushedOffset returns the end of the fsynced part of the log, exclusive.
+// FlushedOffset returns the end of the records that are fsynced, in the segments or in the journal, exclusive.
 func (l *Log) FlushedOffset() wire.Offset { return wire.Offset(l.flushed.Load()) }
 
 // Size returns the total size of all segments in bytes.
@@ -152,7 +155,7 @@ func (l *Log) segmentIndex(offset wire.Offset) int {
 
 // RequestSync asks the directory's syncer to make the log durable up to its current end. LogConfig.Synced receives the
 // result. Requests that arrive during an fsync share the next fsync. RequestSync does nothing if an earlier request
-// covers the end, or while the log is being truncated.
+// or the journal covers the end, or while the log is being truncated.
 func (l *Log) RequestSync() {
 	end := l.EndOffset()
 	if l.requested == end || l.truncating.Load() {

@@ -14,9 +14,12 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
+const metaFile = "meta.json"
+
+// The data formats, which are the values of Identity.Version.
 const (
-	metaFile    = "meta.json"
-	metaVersion = 1
+	firstFormat   = 1 // the format of a new directory, so that a broker that joins during an upgrade can go back
+	journalFormat = 2 // the directory has a journal-checkpoint, and may have a journal
 )
 
 // Identity is the content of meta.json. A directory without a cluster id is blank: it may join any cluster.
@@ -38,7 +41,7 @@ func newIdentity() Identity {
 	var uuid [16]byte
 	_, _ = rand.Read(uuid[:]) // never fails
 	return Identity{
-		Version:     metaVersion,
+		Version:     firstFormat,
 		DirectoryID: base64.RawURLEncoding.EncodeToString(uuid[:]),
 		BrokerID:    wire.NoBroker,
 	}
@@ -92,8 +95,8 @@ func parseIdentity(content []byte) (Identity, error) {
 		return Identity{}, fmt.Errorf("%w: the checksum does not match (if you are sure of all values, remove the line with %q)",
 			ErrIdentityLost, checksumField)
 	}
-	if id.Version < 1 || id.Version > metaVersion {
-		return Identity{}, fmt.Errorf("version %d is not supported: this program supports versions up to %d", id.Version, metaVersion)
+	if id.Version < firstFormat || id.Version > journalFormat {
+		return Identity{}, fmt.Errorf("version %d is not supported: this program supports versions up to %d", id.Version, journalFormat)
 	}
 	if id.DirectoryID == "" {
 		return Identity{}, fmt.Errorf("%w: directory_id is missing", ErrIdentityLost)

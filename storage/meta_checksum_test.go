@@ -13,7 +13,7 @@ import (
 
 func TestNoFlippedBitChangesTheIdentityOfADirectory(t *testing.T) {
 	dir := t.TempDir()
-	want := Identity{Version: metaVersion, DirectoryID: "directory", ClusterID: "cluster", BrokerID: 2, RaftID: 1 << 63}
+	want := Identity{Version: firstFormat, DirectoryID: "directory", ClusterID: "cluster", BrokerID: 2, RaftID: 1 << 63}
 	if err := saveIdentity(disk.OSFS{}, dir, want); err != nil {
 		t.Fatal(err)
 	}

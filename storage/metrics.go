@@ -19,6 +19,12 @@ type Metrics struct {
 	ScrubbedBytes   prometheus.Counter
 	CompactedBytes  prometheus.Counter
 	KeptBytes       prometheus.Counter
+
+	Journals         prometheus.Gauge
+	JournalsDamaged  prometheus.Counter
+	JournalAppends   prometheus.Counter
+	JournalOverflows prometheus.Counter
+	JournalSeconds   prometheus.Histogram
 }
 
 // NewMetrics creates the metrics, and registers them unless reg is nil.
@@ -29,12 +35,14 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "troupe", Subsystem: "storage", Name: name, Help: help})
 	}
+	seconds := func(name, help string) prometheus.Histogram {
+		return prometheus.NewHistogram(prometheus.HistogramOpts{
+			Namespace: "troupe", Subsystem: "storage", Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
+		})
+	}
 	m := &Metrics{
-		AppendBytes: counter("append_bytes_total", "Bytes of record batches appended to logs."),
-		SyncSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Namespace: "troupe", Subsystem: "storage", Name: "sync_duration_seconds", Help: "Duration of one sync of all logs with new records.",
-			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
-		}),
+		AppendBytes:     counter("append_bytes_total", "Bytes of record batches appended to logs."),
+		SyncSeconds:     seconds("sync_duration_seconds", "Duration of one sync of the segments with new records."),
 		SyncErrors:      counter("sync_errors_total", "Failed syncs of logs with new records."),
 		DirsOffline:     gauge("dirs_offline", "Log directories that a failed write or sync took offline."),
 		DirsSlow:        gauge("dirs_slow", "Log directories whose latest syncs took half a second or more on average."),
@@ -44,10 +52,17 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		ScrubbedBytes:   counter("scrubbed_bytes_total", "Bytes of segments read and verified in the background."),
 		CompactedBytes:  counter("compacted_bytes_total", "Bytes of the segments that compaction has read."),
 		KeptBytes:       counter("compaction_kept_bytes_total", "Bytes of the segments that compaction has written."),
+
+		Journals:         gauge("journals", "Log directories that have a journal at present."),
+		JournalsDamaged:  counter("journals_damaged_total", "Journals that were damaged, missing or older at the start of the broker."),
+		JournalAppends:   counter("journal_appends_total", "Appends that a journal has made durable."),
+		JournalOverflows: counter("journal_overflows_total", "Small appends that needed a sync of their segment because the journal was full."),
+		JournalSeconds:   seconds("journal_sync_duration_seconds", "Duration of one write and sync of a journal."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.AppendBytes, m.SyncSeconds, m.SyncErrors, m.DirsOffline, m.DirsSlow, m.CorruptBatches,
-			m.OpenFiles, m.ReserveRefusals, m.ScrubbedBytes, m.CompactedBytes, m.KeptBytes)
+			m.OpenFiles, m.ReserveRefusals, m.ScrubbedBytes, m.CompactedBytes, m.KeptBytes,
+			m.Journals, m.JournalsDamaged, m.JournalAppends, m.JournalOverflows, m.JournalSeconds)
 	}
 	return m
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
@@ -30,7 +31,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{
-		dir: d, ref: ref, path: filepath.Join(d.path, name.String()), requested: -1,
+		dir: d, ref: ref, name: name.String(), path: filepath.Join(d.path, name.String()), requested: -1,
 		lastSync: make(chan error, 1),
 	}
 	l.generation.Store(generations.Add(1))
@@ -120,6 +121,11 @@ func (d *Dir) ensurePartitionDir(l *Log) error {
 }
 
 func (d *Dir) openFiles(l *Log) error {
+	// The journal may have entries of an earlier log of this name. On a full disk, new records wait for the mark.
+	if err := d.saveLowering(d.journal.mark(l.name)); err != nil && !disk.IsFull(err) {
+		d.handleError("", nil, err)
+		return err
+	}
 	if err := d.ensurePartitionDir(l); err != nil {
 		return err
 	}
@@ -207,7 +213,7 @@ func (l *Log) closeWith(producers []wire.ProducerBatch) error {
 	err := l.saveForClose(producers)
 	switch {
 	case err == nil:
-		l.dir.setRecoveryPoint(l, l.FlushedOffset())
+		l.dir.setRecoveryPoint(l, wire.Offset(l.synced.Load()))
 	case !isTemporary(err) && l.dir.Err() == nil:
 		err = l.wrap("close", l.EndOffset(), err)
 		l.dir.fail(err)
@@ -265,7 +271,7 @@ func (l *Log) detach() {
 	d.mu.Unlock()
 	l.mu.Lock()
 	var files []*openFile
-	for _, s := range l.segments {
+	for _, s := range slices.Concat(l.journal.dropped, l.segments) {
 		files = append(files, s.markClean())
 	}
 	segments := l.segments

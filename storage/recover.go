@@ -82,6 +82,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	l.start.Store(int64(min(start, end)))
 	l.end.Store(int64(end))
 	l.flushed.Store(int64(r.durable))
+	l.synced.Store(int64(r.durable))
 	l.flushedSize = -1
 	if end == r.durable {
 		l.flushedSize = l.active().size

@@ -1,6 +1,10 @@
 package storage
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // epochsPerStep is the number of epoch files that a tick writes between two looks at the clock.
 const epochsPerStep = 4 * syncConcurrency
@@ -47,7 +51,7 @@ func (k *keeper) postponeEpochs(logs []*Log) {
 		if l.closed.Load() {
 			continue
 		}
-		if l.FlushedOffset() < l.EndOffset() {
+		if l.needsSyncer() {
 			k.dir.syncer.request(l)
 		}
 		l.saving.Lock()
@@ -60,23 +64,23 @@ func (k *keeper) postponeEpochs(logs []*Log) {
 	k.tracked = slices.Insert(k.tracked, 0, logs...)
 }
 
-// advanceRecoveryPoint moves the recovery point of a log up to its flushed offset. It returns true if nothing is left
+// advanceRecoveryPoint moves the recovery point of a log up to its synced offset. It returns true if nothing is left
 // to do for the log.
 func (k *keeper) advanceRecoveryPoint(l *Log) bool {
 	if l.closed.Load() {
 		return true
 	}
-	flushed := l.FlushedOffset()
-	if flushed < l.EndOffset() {
+	synced := wire.Offset(l.synced.Load())
+	if l.needsSyncer() {
 		k.dir.syncer.request(l)
 	}
 	if err := l.saveForRecovery(); err != nil {
 		k.dir.handleError("checkpoint", l, err)
 		return false
 	}
-	l.removeReplaced(flushed)
-	k.dir.setRecoveryPoint(l, flushed)
-	return flushed == l.EndOffset()
+	l.removeReplaced(synced)
+	k.dir.setRecoveryPoint(l, synced)
+	return synced == l.EndOffset()
 }
 
 // saveForRecovery durably saves the indexes of sealed segments, the leader epochs and the positions of damage. Recovery

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -102,6 +103,10 @@ func (l *Log) detachOldest(n int) []*segment {
 	}
 	for _, s := range dropped {
 		l.size.Add(-s.size)
+		if s.dirty && l.journal.unsettled() {
+			l.journal.dropped = append(l.journal.dropped, s)
+			l.dir.syncer.request(l)
+		}
 	}
 	l.damage.drop(func(p damagePosition, _ wire.Offset) bool { return p.base < first })
 	return dropped
@@ -111,8 +116,11 @@ func (l *Log) detachOldest(n int) []*segment {
 // open.
 func (l *Log) discard(segments []*segment) {
 	for _, s := range segments {
+		var unsynced *openFile
 		l.mu.Lock()
-		unsynced := s.markClean()
+		if !slices.Contains(l.journal.dropped, s) {
+			unsynced = s.markClean()
+		}
 		l.mu.Unlock()
 		unsynced.Release()
 		l.evictFiles(s)

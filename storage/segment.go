@@ -88,6 +88,8 @@ type segment struct {
 	// this field is nil. Then the syncer syncs the whole volume, and that sync also reports the errors of closed files.
 	dirty    bool
 	unsynced *openFile
+	// covered is the number of bytes that are synced or in entries of the journal. It is 0 until this process has synced the segment.
+	covered int64
 	// firstTimestamp is the largest timestamp of the first batch, ms. The age of the segment counts from this time.
 	firstTimestamp int64
 	hasFirst       bool // firstTimestamp is known

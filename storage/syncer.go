@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -48,8 +49,9 @@ type syncer struct {
 type syncJob struct {
 	log   *Log
 	end   wire.Offset
-	files []syncFile // part of syncer.files
-	last  bool       // the log is closed: this is its last sync
+	entry journal.Position // the round settles the log's entries in the journal up to this one
+	files []syncFile       // part of syncer.files
+	last  bool             // the log is closed: this is its last sync
 }
 
 type syncFile struct {
@@ -94,14 +96,7 @@ func (s *syncer) enqueue(l *Log) {
 	s.mu.Lock()
 	s.queue = append(s.queue, l)
 	s.mu.Unlock()
-	s.signal()
-}
-
-func (s *syncer) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	notify(s.wake)
 }
 
 // run is the syncer's goroutine. It ends after stop was called and all earlier requests are served.
@@ -125,8 +120,12 @@ func (s *syncer) stop() {
 	s.mu.Lock()
 	s.stopped = true
 	s.mu.Unlock()
-	s.signal()
+	notify(s.wake)
 	<-s.done
+	s.closeVolume()
+}
+
+func (s *syncer) closeVolume() {
 	if s.volume != nil {
 		_ = s.volume.Close()
 	}
@@ -158,7 +157,7 @@ func (s *syncer) round() bool {
 		err = s.dir.errOffline()
 	}
 	for i := range s.jobs {
-		s.jobs[i].log.synced(&s.jobs[i], err)
+		s.jobs[i].log.applySync(&s.jobs[i], err)
 		s.jobs[i] = syncJob{}
 	}
 	for _, f := range s.files {
@@ -177,6 +176,10 @@ func (s *syncer) handOverTruncations() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		request := l.truncateRequest
+		if request != nil && l.journal.unsettled() && !l.closed.Load() && s.dir.Err() == nil {
+			s.enqueue(l) // the mark of a truncation covers all entries, so this round first syncs the records that stay
+			return false
+		}
 		l.truncateRequest = nil
 		if request == nil || l.closed.Load() {
 			l.queued.Store(false) // under the mutex, so that a later request for a truncation queues the log again
@@ -199,18 +202,18 @@ func (s *syncer) capture() {
 		}
 		first := len(s.files)
 		l.mu.Lock()
-		job := syncJob{log: l, end: l.EndOffset(), last: l.closed.Load()}
+		job := syncJob{log: l, end: l.EndOffset(), entry: l.journal.last, last: l.closed.Load()}
 		for i := len(l.segments) - 1; i >= 0; i-- {
 			seg := l.segments[i]
 			if seg.dirty {
-				if seg.unsynced != nil {
-					seg.unsynced.retain() // the log may be closed during the round
-				} else {
-					s.whole = true
-				}
-				s.files = append(s.files, syncFile{l, seg, seg.unsynced, seg.size})
+				s.captureFile(l, seg)
 			} else if seg.size > 0 {
 				break // this segment is synced, and so are all earlier ones
+			}
+		}
+		for _, seg := range l.journal.dropped {
+			if seg.dirty {
+				s.captureFile(l, seg)
 			}
 		}
 		if l.dirDirty {
@@ -223,8 +226,19 @@ func (s *syncer) capture() {
 	}
 }
 
+func (s *syncer) captureFile(l *Log, seg *segment) {
+	if seg.unsynced != nil {
+		seg.unsynced.retain() // the log may be closed during the round
+	} else {
+		s.whole = true
+	}
+	s.files = append(s.files, syncFile{l, seg, seg.unsynced, seg.size})
+}
+
 func (s *syncer) syncAll() error {
-	if s.whole || len(s.files)+len(s.dirs) > syncFilesMax && s.volume != nil {
+	// A sync of the volume also writes the logs that the journal has spared a write.
+	many := len(s.files)+len(s.dirs) > max(syncFilesMax, s.dir.journal.unsettledLogs()/2)
+	if s.whole || many && s.volume != nil {
 		return s.volume.Sync()
 	}
 	errs := inParallel(len(s.files)+len(s.dirs), syncConcurrency, func(i int) error {
@@ -278,9 +292,9 @@ func (s *syncer) syncDir(l *Log) error {
 	return nil
 }
 
-// synced applies the result of a round to one log. It sends the result to LogConfig.Synced, or to Close if the log is
+// applySync applies the result of a round to one log. It sends the result to LogConfig.Synced, or to Close if the log is
 // being closed.
-func (l *Log) synced(job *syncJob, err error) {
+func (l *Log) applySync(job *syncJob, err error) {
 	l.mu.Lock()
 	var release []*openFile
 	if err == nil {
@@ -288,16 +302,10 @@ func (l *Log) synced(job *syncJob, err error) {
 			if f.s.dirty && f.s.unsynced == f.file && f.s.size == f.size {
 				release = append(release, f.s.markClean())
 			}
+			f.s.covered = max(f.s.covered, f.size)
 		}
-		if int64(job.end) > l.flushed.Load() {
-			l.flushed.Store(int64(job.end))
-		}
-		l.flushedSize = -1
-		if n := len(job.files); n > 0 && job.files[0].s == l.active() {
-			l.flushedSize = job.files[0].size
-		} else if l.FlushedOffset() == l.EndOffset() {
-			l.flushedSize = l.active().size
-		}
+		l.journal.dropped = slices.DeleteFunc(l.journal.dropped, func(s *segment) bool { return !s.dirty })
+		l.advanceSynced(job)
 	}
 	l.mu.Unlock()
 	for _, f := range release {
@@ -310,6 +318,25 @@ func (l *Log) synced(job *syncJob, err error) {
 		}
 	} else if cfg := l.config.Load(); cfg.Synced != nil && !l.closed.Load() {
 		cfg.Synced(Synced{Generation: l.Generation(), UpTo: job.end, Err: err})
+	}
+}
+
+// advanceSynced moves the offsets of a log after a successful round. The caller holds the mutex.
+func (l *Log) advanceSynced(job *syncJob) {
+	l.synced.Store(max(l.synced.Load(), int64(job.end)))
+	if job.entry > l.journal.settled && !l.abandoned.Load() { // the round lacks the files of an abandoned log
+		l.journal.settled = job.entry
+		l.dir.journal.settle(l.name, job.entry)
+	}
+	if job.end < l.FlushedOffset() {
+		return // the journal was faster
+	}
+	l.flushed.Store(int64(job.end))
+	l.flushedSize = -1
+	if n := len(job.files); n > 0 && job.files[0].s == l.active() {
+		l.flushedSize = job.files[0].size
+	} else if job.end == l.EndOffset() {
+		l.flushedSize = l.active().size
 	}
 }
 

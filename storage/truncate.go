@@ -11,7 +11,7 @@ import (
 //
 //	appender   RequestTruncate .... appends are refused ........ appends are accepted; Truncated is called
 //	truncator       '-> plan: find the last batch that stays
-//	                    lower: durably lower the checkpointed offsets that are above the new end
+//	                    lower: durably lower the checkpointed offsets that are above the new end; mark the journal
 //	                    publish: readers see the new end
 //	                    remove the later segments, newest first; truncate the last one that stays; sync
 //
@@ -182,18 +182,15 @@ func (l *Log) endBelow(s *segment, to wire.Offset) (int64, wire.Offset, wire.Lea
 	return w.pos, w.next, w.epoch, err
 }
 
-// lowerCheckpoints durably lowers all checkpointed offsets that are above the new ends of the logs.
+// lowerCheckpoints durably lowers all checkpointed offsets that are above the new ends of the logs, and marks their entries in the journal.
 func (d *Dir) lowerCheckpoints(truncations []*truncation) error {
 	lowering := uint64(0)
 	for _, t := range truncations {
 		if t.err == nil {
-			lowering = max(lowering, d.lowerOffsets(t))
+			lowering = max(lowering, d.lowerOffsets(t), d.journal.mark(t.log.name))
 		}
 	}
-	if d.isLoweringSaved(lowering) {
-		return nil
-	}
-	return d.writeCheckpoints()
+	return d.writeLowering(lowering)
 }
 
 // lowerOffsets lowers the offsets of a log in memory, and returns the number of the log's last lowering. That may be an earlier one, if

@@ -105,6 +105,7 @@ func (t *truncation) publish() {
 		l.AcceptStart()
 	}
 	l.flushed.Store(min(l.flushed.Load(), int64(t.end)))
+	l.synced.Store(min(l.synced.Load(), int64(t.end)))
 	l.compaction.lowerPurged(t.end)
 	l.end.Store(int64(t.end))
 	l.flushedSize = -1

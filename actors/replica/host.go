@@ -178,12 +178,21 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		delta = metadata.Diff(metadata.NewImage(), image.Image)
 	}
 	if h.registered {
+		h.allowJournals(image)
 		h.settleStrays(image)
 		h.settleHeld(image)
 		h.warnOfUnknownCordons(image, &delta)
 		h.follow(ctx, image, delta)
 	}
 	return delta
+}
+
+func (h *Host) allowJournals(image *metadata.Local) {
+	if image.AllowsJournals() {
+		for _, d := range h.Dirs {
+			d.AllowJournal()
+		}
+	}
 }
 
 // Followed answers the requests that changed the metadata, once the partitions that they created can be used. Readers

@@ -240,6 +240,12 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 		Doc: "How much of each disk is kept free, in bytes. While less is free, producers get a retriable error.",
 	},
 	{
+		Name: "log.journal.bytes", Type: wire.TypeLong, Default: "134217728", validate: journalSize,
+		// Kafka: has no such key, and no journal.
+		Doc: "Size of the journal in each log directory, with which the small appends of many partitions share one fsync. " +
+			"The file is created when the load needs it. 0 turns the journal off.",
+	},
+	{
 		Name: "log.cleaner.backoff.ms", Type: wire.TypeLong, Default: "15000", Update: PerBroker,
 		Doc: "How often the broker looks for logs to compact, in milliseconds.",
 	},
@@ -348,6 +354,13 @@ func validateNotEmpty(value string) error {
 func atLeastOneByte(value string) error {
 	if f, _ := strconv.ParseFloat(value, 64); !(f >= 1) { // also refuses NaN
 		return errors.New("it must be at least 1")
+	}
+	return nil
+}
+
+func journalSize(value string) error {
+	if between(0, 0)(value) != nil && between(16<<10, 4<<30)(value) != nil {
+		return errors.New("it must be 0, or between 16384 and 4294967296")
 	}
 	return nil
 }

@@ -45,6 +45,7 @@ func (n *Node) openDirectories(context.Context) error {
 	cfg := storage.DefaultDirConfig()
 	cfg.Now, cfg.BootID, cfg.Metrics = n.opts.Now, n.opts.BootID, metrics
 	cfg.ReserveBytes = n.cfg.Number("log.dir.reserve.bytes")
+	cfg.JournalBytes = n.cfg.Number("log.journal.bytes")
 	cfg.Cleaning = n.cfg.Cleaning(n.opts.Memory)
 	cfg.MaxOpenFiles, cfg.Work = n.files.segments, n.memory.Work
 	found, err := findDirectories(n.opts.FS, n.cfg.Data)

@@ -52,7 +52,8 @@ var mayImport = map[string][]string{
 	"wire/jsonl":             {"wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
-	"storage":                         {"wire", "wire/record", "storage/disk", "storage/wal"},
+	"storage":                         {"wire", "wire/record", "storage/disk", "storage/journal", "storage/wal"},
+	"storage/journal":                 {"wire", "storage/disk"},
 	"storage/disk":                    {"wire"},
 	"storage/wal":                     {"wire", "storage/disk"},
 	"storage/crashfs":                 {"storage/disk"},
