@@ -37,7 +37,8 @@ type Server struct {
 	Downloads atomic.Int64 // gets of such objects
 	Disturbed atomic.Int64 // requests that a fault has hit
 
-	// Forgets makes new objects with records empty. A real store does not use the processors of the clients to keep them.
+	// Forgets keeps only the size of new objects with records, which then read as zeros. A real store does not use the processors of
+	// the clients to keep them.
 	Forgets atomic.Bool
 
 	endpoint string
@@ -100,16 +101,17 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if s.Forgets.Load() && HasRecords(r.URL.Path) {
 		into = io.Discard
 	}
-	_, err := io.Copy(into, r.Body)
+	size, err := io.Copy(into, r.Body)
 	if err == nil {
-		err = s.carryOut(w, r, body.Bytes())
+		err = s.carryOut(w, r, body.Bytes(), size)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
 }
 
-func (s *Server) carryOut(w http.ResponseWriter, r *http.Request, body []byte) error {
+// carryOut answers a request that had size bytes. The body is empty if the server has forgotten it.
+func (s *Server) carryOut(w http.ResponseWriter, r *http.Request, body []byte, size int64) error {
 	ctx := context.WithoutCancel(r.Context()) // as in S3, a request also takes effect if its client has gone
 	key := strings.TrimPrefix(r.URL.Path, "/"+name+"/")
 	count := func(transfers *atomic.Int64) {
@@ -121,7 +123,10 @@ func (s *Server) carryOut(w http.ResponseWriter, r *http.Request, body []byte) e
 	case http.MethodPut:
 		return s.change(func() error {
 			count(&s.Uploads)
-			return s.Objects.Put(ctx, key, body)
+			if err := s.Objects.Put(ctx, key, body); err != nil || int64(len(body)) == size {
+				return err
+			}
+			return os.Truncate(filepath.Join(s.Dir, key), size) // brokers check the size of an upload
 		})
 	case http.MethodPost:
 		var doomed struct {

@@ -44,6 +44,20 @@ func TestFailedPutMayTakeEffect(t *testing.T) {
 	}
 }
 
+func TestForgottenObjectKeepsOnlyItsSize(t *testing.T) {
+	s, client := start(t)
+	s.Forgets.Store(true)
+	if err := client.Put(t.Context(), "tier/a.data", []byte("records")); err != nil {
+		t.Fatal(err)
+	}
+	if listed, err := client.List(t.Context(), "tier/"); len(listed) != 1 || listed[0].Bytes != 7 {
+		t.Errorf("List = %v, %v; want one object of 7 bytes", listed, err)
+	}
+	if got, err := objectstest.Read(t.Context(), client, "tier/a.data", 0, 2); string(got) != "\x00\x00" {
+		t.Errorf("Get = %q, %v; want zeros", got, err)
+	}
+}
+
 func TestHangingPutTakesEffectAfterItsClientHasGone(t *testing.T) {
 	s, client := start(t)
 	end := s.Hang()
