@@ -4,6 +4,7 @@
 //	go run ./bench/load SCENARIO [flags]
 //
 //	kafka         compares Troupe with Apache Kafka                                       compare_kafka.go
+//	small         compares many small producers on volumes with limited IOPS              small.go
 //	clients       compares how much CPU time client libraries need                        compare_clients.go
 //	transactions  measures the cost of transactions, and compares them with Kafka's       compare_transactions.go
 //	security      measures the cost of encryption, logins and ACLs                        compare_security.go
@@ -47,14 +48,14 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	root := &cobra.Command{Use: "load", Short: "Measure brokers with real clients", SilenceUsage: true, SilenceErrors: true}
 	for _, s := range []scenario{
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorMakerScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
 		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), mirrorScenario(),
-		killScenario(), joinScenario(), mutantsScenario(),
+		smallScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

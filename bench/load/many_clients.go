@@ -30,13 +30,7 @@ type manyClients struct {
 
 // startManyClients creates the topic, and connects the clients. Producer i writes to partition i modulo w.partitions.
 func startManyClients(ctx context.Context, s *system, w workload) (_ *manyClients, err error) {
-	if err := createTopic(ctx, s, w); err != nil {
-		return nil, err
-	}
-	if err := writeToEach(ctx, s, w); err != nil { // these clients do not repeat a request that a new leader refuses
-		return nil, err
-	}
-	leaders, err := leaderAddresses(ctx, s, w)
+	leaders, err := createLedTopic(ctx, s, w)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +60,18 @@ func startManyClients(ctx context.Context, s *system, w workload) (_ *manyClient
 		m.producers = append(m.producers, p)
 	}
 	return m, nil
+}
+
+// createLedTopic creates a topic for clients that do not repeat a refused request. It returns the address of each partition's leader,
+// once all leaders accept records.
+func createLedTopic(ctx context.Context, s *system, w workload) ([]string, error) {
+	if err := createTopic(ctx, s, w); err != nil {
+		return nil, err
+	}
+	if err := writeToEach(ctx, s, w); err != nil {
+		return nil, err
+	}
+	return leaderAddresses(ctx, s, w)
 }
 
 // leaderAddresses returns the address of the leader of each partition.

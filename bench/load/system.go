@@ -122,11 +122,15 @@ func (b builds) troupeStarter(brokers int, durable bool, flags ...string) starte
 	}
 }
 
+// promptDeletion returns settings of Kafka. With its defaults, deleteTopics would have to wait for a minute.
+func promptDeletion() []string {
+	return []string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}
+}
+
 // kafkaStarter returns a function that starts Apache Kafka. If durable is set, all topics are synced before each acknowledgement,
 // also the internal ones. Further settings have the form KEY=VALUE.
 func (b builds) kafkaStarter(brokers int, durable bool, more ...string) starter {
-	// With Kafka's defaults, deleteTopics would have to wait for a minute.
-	settings := append([]string{"log.segment.delete.delay.ms=100", "log.initial.task.delay.ms=100"}, more...)
+	settings := append(promptDeletion(), more...)
 	if durable {
 		settings = append(settings, "log.flush.interval.messages=1")
 	}

@@ -13,13 +13,14 @@
 // The package controls brokers only by flags, signals, and the line "ready key=value ..." that a broker prints. So the same code
 // starts Troupe, Apache Kafka, and the floor broker, which is a minimal broker for comparisons (bench/floor).
 //
-// Five more packages build on this one:
+// Six more packages add to this one:
 //
 //	network       disturbs connections to brokers
+//	volume        gives a broker a loop device, and counts and limits its writes
 //	secured       starts a broker with encryption and authentication
 //	kafkaconnect  runs Kafka Connect and MirrorMaker 2
 //	kafkastreams  runs a Kafka Streams application
 //	inprocess     runs brokers within a test
 //
-// The released program troupe imports testbed for the command "troupe chaos", but it imports none of these five packages.
+// The released program troupe imports testbed for the command "troupe chaos", but it imports none of these six packages.
 package testbed

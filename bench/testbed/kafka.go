@@ -111,7 +111,7 @@ share.coordinator.state.topic.replication.factor=%[6]d
 share.coordinator.state.topic.min.isr=%[7]d
 group.initial.rebalance.delay.ms=0
 %[8]s
-`, i+1, addresses[2*i], addresses[2*i+1], strings.Join(voters, ","), filepath.Join(dir, "data-"+strconv.Itoa(i+1)), nodes, min(nodes, 2),
+`, i+1, addresses[2*i], addresses[2*i+1], strings.Join(voters, ","), KafkaData(dir, i), nodes, min(nodes, 2),
 			strings.Join(settings, "\n"))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			return nil, err
@@ -120,6 +120,11 @@ group.initial.rebalance.delay.ms=0
 			"-cp", k.classPath, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "troupe.KafkaNode", file, kafkaClusterID)}
 	}
 	return commands, nil
+}
+
+// KafkaData returns the data directory that Nodes gives to a node. The first node has the index 0.
+func KafkaData(dir string, index int) string {
+	return filepath.Join(dir, "data-"+strconv.Itoa(index+1))
 }
 
 // kafkaClusterID is a random id in Kafka's format.

@@ -3,12 +3,16 @@ package testbed
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 )
+
+// ErrNoMetric is wrapped by the error of ReadMetrics if a metric is missing.
+var ErrNoMetric = errors.New("the broker has no metric")
 
 // ReadMetrics reads the values of the named metrics from the admin server of a broker. These metrics must have no labels.
 func ReadMetrics(ctx context.Context, admin string, names ...string) ([]float64, error) {
@@ -37,7 +41,7 @@ func parseMetrics(text io.Reader, names ...string) ([]float64, error) {
 	for i, name := range names {
 		value, exists := values[name]
 		if !exists {
-			return nil, fmt.Errorf("the broker has no metric %s", name)
+			return nil, fmt.Errorf("%w %s", ErrNoMetric, name)
 		}
 		found[i] = value
 	}

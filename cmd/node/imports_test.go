@@ -157,7 +157,7 @@ var mayImport = map[string][]string{
 	"bench/chaos/page":          {"wire", "bench/chaos", "bench/history", "bench/measure"},
 	"bench/chaos/page/pagetest": {"bench/chaos", "bench/history"},
 	"bench/load": {
-		"wire", "wire/record", "wire/sasl", "wire/client", "storage/objects", "storage/remote", "cluster/tier", "bench/measure", "bench/testbed", "bench/testbed/bucket", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/history", "bench/chaos",
+		"wire", "wire/record", "wire/sasl", "wire/client", "storage/objects", "storage/remote", "cluster/tier", "bench/measure", "bench/testbed", "bench/testbed/bucket", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/testbed/volume", "bench/history", "bench/chaos",
 	},
 	"bench/clients":                     {"bench/testbed", "bench/testbed/kafkaconnect", "wire/certs"},
 	"bench/clients/console":             {"bench/testbed"},
@@ -168,6 +168,7 @@ var mayImport = map[string][]string{
 	"bench/testbed/kafkaconnect": {"bench/testbed"},
 	"bench/testbed/kafkastreams": {"bench/testbed"},
 	"bench/testbed/bucket":       {"wire", "storage/objects"},
+	"bench/testbed/volume":       {},
 	"bench/testbed/network":      {"bench/testbed"},
 	"bench/testbed/secured":      {"bench/testbed", "wire/certs"},
 	"bench/testbed/inprocess":    {"cmd/embedded"},
@@ -228,7 +229,7 @@ func TestReleasedProgramExcludesPackagesForTests(t *testing.T) {
 		}
 	}
 	include("cmd/troupe")
-	for _, name := range []string{"cmd/embedded", "cmd/markdown", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual"} {
+	for _, name := range []string{"cmd/embedded", "cmd/markdown", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual", "bench/testbed/volume"} {
 		if _, exists := imports[name]; !exists || included[name] {
 			t.Errorf("package %s: exists = %v, part of cmd/troupe = %v; want true, false", name, exists, included[name])
 		}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/troupe-mq/troupe/bench/testbed/volume"
+	"github.com/troupe-mq/troupe/wire/slow"
+)
+
+func TestSmallReportComparesMediansWithEachContestant(t *testing.T) {
+	r := &smallReport{Contestants: []string{"Troupe", "before", "Kafka"}}
+	for _, value := range []float64{900, 200, 300} {
+		r.adder("Troupe", "moves")("p99", value)
+	}
+	r.adder("before", "moves")("p99", 150)
+	var out strings.Builder
+	r.write(&out)
+	const want = "Load\tQuantity\tTroupe\tbefore\tTroupe : before\tKafka\tTroupe : Kafka\nmoves\tp99\t300 (200-900)\t150\t2.00\t-\t-"
+	if got := strings.TrimSpace(out.String()); got != want {
+		t.Errorf("report = %q, want %q", got, want)
+	}
+}
+
+func TestSmallScenarioTakesAllFiguresAndLeavesNoVolume(t *testing.T) {
+	slow.Test(t)
+	binary, work := buildTroupe(t), t.TempDir()
+	probe, err := volume.Mount(filepath.Join(work, "probe"), 16<<20)
+	if err != nil {
+		t.Skipf("this machine offers no loop device: %v", err)
+	}
+	if err := probe.Close(); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", work)
+	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
+	var out bytes.Buffer
+	cmd := smallScenario().command()
+	cmd.SetArgs(append(strings.Fields(sizes), "--json", "--binary", binary))
+	cmd.SetOut(&out)
+	cmd.SetErr(io.Discard)
+	if err := cmd.ExecuteContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var report struct{ Result smallReport }
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report.Result.Rows) != 34 {
+		t.Fatalf("output = %s, %v; want 34 rows", &out, err)
+	}
+	for _, row := range report.Result.Rows {
+		// This also fails if the brokers take the records for duplicates, or write them to another disk.
+		if got := row.Values[thisVersion][0]; row.Quantity == "KB written per record" && got < 3 {
+			t.Errorf("%s: %s = %g, want at least 1 for each replica", row.Load, row.Quantity, got)
+		}
+	}
+	if mounts, err := os.ReadFile("/proc/mounts"); err != nil || bytes.Contains(mounts, []byte(work)) {
+		t.Errorf("mounts after the run = %s, %v; want none below %s", mounts, err, work)
+	}
+}
