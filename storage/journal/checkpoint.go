@@ -33,7 +33,10 @@ func (c Checkpoint) Save(fsys disk.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	return disk.ReplaceFile(fsys, filepath.Join(dir, CheckpointFile), withChecksum(body), disk.FilePerm, disk.Durably)
+	if err := disk.ReplaceFile(fsys, filepath.Join(dir, CheckpointFile), withChecksum(body), disk.FilePerm, disk.Durably); err != nil {
+		return err
+	}
+	return saveWitness(fsys, dir, c.Serial)
 }
 
 func withChecksum(body []byte) []byte {

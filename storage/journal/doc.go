@@ -13,7 +13,7 @@
 //   - A frame is written only after the frame before it is synced. So only the last frame can be torn.
 //   - A block is written again only after a durable checkpoint has moved the tail beyond it.
 //   - Each frame has the serial number of a durable checkpoint, and each checkpoint the end of a durable frame. So each file reveals
-//     an older copy of the other one.
+//     an older copy of the other one. A third file reveals older copies of both (witness.go).
 //
 // This package knows nothing of logs: package storage decides what gets an entry, and when the tail moves. Begin with frame.go,
 // then read buffer.go, ring.go, checkpoint.go and read.go. FORMAT.md of package storage describes every byte.

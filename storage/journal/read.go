@@ -23,9 +23,13 @@ type Reader struct {
 	buffer []byte
 }
 
+// An older checkpoint may lack marks, so no entry may be replayed.
+var errOlderCheckpoint = errors.New("the file " + CheckpointFile + " is older than the journal")
+
 // Open checks the journal of a log directory. If required is set, the directory must have a checkpoint. An error means that a file
 // cannot be read; for damage, see Reader.Damage.
 func Open(fsys disk.FS, dir string, required bool) (*Reader, error) {
+	witnessed := readWitness(fsys, dir) // first, because a running broker writes it last
 	content, err := disk.ReadFile(fsys, filepath.Join(dir, CheckpointFile), maxCheckpointBytes)
 	missing := disk.IsMissing(err)
 	if err != nil && !missing && !errors.Is(err, disk.ErrTooLarge) {
@@ -42,6 +46,8 @@ func Open(fsys disk.FS, dir string, required bool) (*Reader, error) {
 		r.Damage = errors.New("the file " + CheckpointFile + " is missing")
 	case !missing && !valid:
 		r.Damage = errors.New("the file " + CheckpointFile + " is damaged")
+	case valid && checkpoint.Serial < witnessed:
+		r.Damage = errOlderCheckpoint
 	case r.HasRing():
 		if err := r.checkRing(size); err != nil {
 			return nil, errors.Join(err, r.Close())
@@ -77,7 +83,7 @@ func (r *Reader) checkRing(size int64) error {
 	}
 	switch end, last := r.unbrokenEnd(); {
 	case newestSerial > c.Serial:
-		r.frames, r.Damage = nil, errors.New("the file "+CheckpointFile+" is older than the journal") // it may lack marks
+		r.frames, r.Damage = nil, errOlderCheckpoint
 	case !c.Exists():
 		r.frames = nil // a crash has interrupted the creation or the removal of the ring
 	case found != c.Shape:

@@ -61,6 +61,7 @@ func foundPair(w *virtual.World, seed uint64) *pair {
 func (p *pair) foundSite() *site {
 	f := plain(pick(p.rng, 1, 1, 3))
 	f.Backups, f.SyncDelay = true, pick(p.rng, time.Millisecond, 30*time.Millisecond)
+	f.JournalBlocks = 8
 	s := &site{newScenario(p.World, f, p.rng), newLedger()}
 	s.found()
 	return s

@@ -40,7 +40,7 @@ func (s *scenario) endOfHang(b *virtual.Broker, gate *faultfs.Gate) (mend func()
 }
 
 func (s *scenario) filePattern() string {
-	return pick(s.rng, "*.log", "*.log", "*.wal", "*checkpoint*", "*index*", "*")
+	return pick(s.rng, "*.log", "*.log", "*.wal", "journal", "*checkpoint*", "*index*", "*")
 }
 
 // nextFile selects the first file with a pattern that the broker uses from now on. It selects none after a few seconds, so that the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -22,6 +23,7 @@ type features struct {
 	Size           int // brokers at the start
 	Disks          int // of each broker
 	FewestReplicas int // there is a topic for each number of replicas from this one to three
+	JournalBlocks  int // size of the ring; 0: no journal
 
 	Latency, SyncDelay time.Duration
 
@@ -38,7 +40,7 @@ func chooseFeatures(seed uint64) features {
 		Size: pick(rng, 3, 3, 3, 3, 4, 5), Disks: pick(rng, 1, 1, 2), FewestReplicas: pick(rng, 1, 2, 2, 3),
 		Latency: time.Duration(pick(rng, 1, 1, 5, 20)) * time.Millisecond, SyncDelay: time.Duration(pick(rng, 1, 5, 30)) * time.Millisecond,
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
-		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(),
+		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(), JournalBlocks: pick(rng, 4, 8, 16, 64),
 	}
 }
 
@@ -56,6 +58,7 @@ func (f features) settings() map[string]string {
 		"group.consumer.min.heartbeat.interval.ms": "1000", "group.consumer.heartbeat.interval.ms": "2000",
 		"group.share.min.heartbeat.interval.ms": "1000", "group.share.heartbeat.interval.ms": "2000",
 		"group.share.delivery.count.limit": "10", "group.share.record.lock.duration.ms": "15000", "balance.mode": "off",
+		"log.journal.bytes": fmt.Sprint(f.JournalBlocks * journal.BlockBytes),
 	}
 	if f.Tiering {
 		settings["remote.storage.url"], settings["remote.log.storage.system.enable"] = tierURL, "true"

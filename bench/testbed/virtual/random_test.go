@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -62,6 +63,8 @@ type scenario struct {
 	copies  []restoredCopy
 
 	misplaced []objects.Object // written to stores that were mounted by mistake
+	frames    atomic.Int64     // written to all journals
+	spoiled   map[string]bool  // hosts whose journal the test has spoiled
 }
 
 // play calls faults with a healthy cluster under load, and then checks safety.
@@ -93,7 +96,7 @@ func play(t *testing.T, seed uint64, f features, faults func(*scenario)) {
 
 func newScenario(w *virtual.World, f features, rng *rand.Rand) *scenario {
 	w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, f.Latency, 1<<28
-	return &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rng, shelves: map[*virtual.Broker]*shelf{}}
+	return &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rng, shelves: map[*virtual.Broker]*shelf{}, spoiled: map[string]bool{}}
 }
 
 // found starts the brokers. The cluster has no topics yet, and the load no clients.
@@ -130,8 +133,10 @@ func (s *scenario) playRound() {
 		s.hoursPass()
 	case n < 65:
 		s.allDisksStall()
-	case n < 80:
+	case n < 76:
 		s.wrongDisk()
+	case n < 80:
+		s.spoilJournal()
 	default:
 		s.operate()
 	}
@@ -141,6 +146,7 @@ func (s *scenario) playRound() {
 func (s *scenario) join() {
 	b := s.Add()
 	b.Config.Data, b.SyncDelay = []string{virtual.Data, "/disk2"}[:s.Disks], s.SyncDelay
+	s.countFrames(b)
 	s.start(b)
 	s.Await("a new broker serves clients", b.Ready)
 	b.ID = int32(b.Node().Ready().BrokerID)

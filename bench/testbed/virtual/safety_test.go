@@ -58,6 +58,7 @@ func (s *scenario) checkSafety() {
 		s.checkCopy(c, final)
 	}
 	s.checkNoPanic()
+	s.checkJournals()
 }
 
 func (s *scenario) checkNoPanic() {
