@@ -36,12 +36,16 @@ type features struct {
 func chooseFeatures(seed uint64) features {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	on := func() bool { return rng.IntN(2) == 0 }
-	return features{
+	f := features{
 		Size: pick(rng, 3, 3, 3, 3, 4, 5), Disks: pick(rng, 1, 1, 2), FewestReplicas: pick(rng, 1, 2, 2, 3),
 		Latency: time.Duration(pick(rng, 1, 1, 5, 20)) * time.Millisecond, SyncDelay: time.Duration(pick(rng, 1, 5, 30)) * time.Millisecond,
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
 		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(), JournalBlocks: pick(rng, 4, 8, 16, 64),
 	}
+	if len(f.topics()) < 3 {
+		f.Disks = 1 // only a disk with several logs gets a journal
+	}
+	return f
 }
 
 const (
