@@ -25,8 +25,10 @@ type smallRun struct {
 const journalShareName = "appends to journals, % of records × replicas"
 
 func (r smallRun) perRecord(total float64) float64 { return total / float64(r.records) }
-func (r smallRun) journalShare() float64           { return 100 * r.perRecord(r.journalAppends) / smallBrokers }
-func (r smallRun) diskMBPerSecond() float64        { return float64(r.writes.Bytes) / micros(r.cost.Elapsed) }
+
+func (r smallRun) journalShare() float64 { return 100 * r.perRecord(r.journalAppends) / smallBrokers }
+
+func (r smallRun) diskMBPerSecond() float64 { return float64(r.writes.Bytes) / micros(r.cost.Elapsed) }
 
 func (b *smallBed) measureAll(ctx context.Context, loads []smallLoad) error {
 	if err := b.warm(ctx); err != nil {
