@@ -46,7 +46,7 @@ type failures struct {
 // actorSpawned reports a new actor with its mailbox.
 type actorSpawned struct {
 	pid     *actor.PID
-	mailbox actor.Mailbox
+	mailbox *mailbox
 }
 
 // actorEnded reports that an actor has ended. The next actor with the same name may run already.

@@ -1,7 +1,7 @@
 // Package system has what all actors of one broker share: the actor runtime, the connections to the actors of other
 // brokers, the clock, the logger and the cluster's metadata. It knows nothing of partitions, groups or commands.
 //
-//	System.Spawn, Send         actors of this broker, by PID or by name; mailbox.go has their mailboxes
+//	System.Spawn, Send         actors of this broker, by PID or by name; mailbox.go has their mailboxes, dispatcher.go runs them
 //	Remotes, Peers             actors of other brokers, and the links (connections) that carry messages to them
 //	Forwards                   requests that this broker forwards to other brokers, and handlers of those that it receives
 //	Actors                     all actors, with their mailboxes and failures

@@ -16,11 +16,11 @@ import (
 //     another broker can arrive earlier.
 type mailbox struct {
 	invoker    actor.MessageInvoker
-	dispatcher actor.Dispatcher
+	dispatcher *dispatcher // set by the System when it handles actorSpawned
 
 	mu        sync.Mutex
-	system    queue // messages of the runtime, such as actor.Stop
-	user      queue
+	system    queue[any] // messages of the runtime, such as actor.Stop
+	user      queue[any]
 	busy      bool // a goroutine delivers messages, or the mailbox is not started yet
 	suspended bool // the actor has panicked, and gets only messages of the runtime
 }
@@ -31,8 +31,8 @@ func newMailbox() actor.Mailbox { return &mailbox{busy: true} }
 type runHere struct{ message any }
 
 // RegisterHandlers implements actor.Mailbox. The runtime calls it once, before Start, with the context of the actor.
-func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, dispatcher actor.Dispatcher) {
-	m.invoker, m.dispatcher = invoker, dispatcher
+func (m *mailbox) RegisterHandlers(invoker actor.MessageInvoker, _ actor.Dispatcher) {
+	m.invoker = invoker
 	if ctx, ok := invoker.(actor.Context); ok {
 		ctx.ActorSystem().EventStream.Publish(&actorSpawned{ctx.Self(), m})
 	}
@@ -63,7 +63,7 @@ func (m *mailbox) PostUserMessage(message any) {
 func (m *mailbox) PostSystemMessage(message any) {
 	m.mu.Lock()
 	if _, first := message.(*actor.Started); first {
-		m.system.messages = slices.Insert(m.system.messages, m.system.head, message)
+		m.system.items = slices.Insert(m.system.items, m.system.head, message)
 	} else {
 		m.system.push(message)
 	}
@@ -84,20 +84,23 @@ func (m *mailbox) release() {
 	m.unlockAndSchedule()
 }
 
-// unlockAndSchedule unlocks the mailbox, and starts a goroutine if messages wait for an idle actor.
+// unlockAndSchedule unlocks the mailbox, and passes it to the dispatcher if messages wait for an idle actor.
 func (m *mailbox) unlockAndSchedule() {
 	start := !m.busy && m.system.len()+m.user.len() > 0
 	m.busy = m.busy || start
 	m.mu.Unlock()
 	if start {
-		m.dispatcher.Schedule(m.deliver)
+		m.dispatcher.schedule(m)
 	}
 }
 
-// deliver passes messages to the actor until there are none. Now and then, it lets other goroutines run.
+// messagesInRow is the number of messages after which an actor lets other goroutines run.
+const messagesInRow = 300
+
+// deliver passes messages to the actor until there are none.
 func (m *mailbox) deliver() {
 	for {
-		for range m.dispatcher.Throughput() {
+		for range messagesInRow {
 			message, system, ok := m.next()
 			if !ok {
 				return
@@ -143,28 +146,28 @@ func (m *mailbox) invoke(message any, system bool) {
 	}
 }
 
-// queue has messages in the order of their arrival.
-type queue struct {
-	messages []any
-	head     int // index of the oldest message
+// queue has items in the order of their arrival.
+type queue[T any] struct {
+	items []T
+	head  int // index of the oldest item
 }
 
-// keptMessages is the largest capacity that an empty queue keeps.
-const keptMessages = 64
+// keptItems is the largest capacity that an empty queue keeps.
+const keptItems = 64
 
-func (q *queue) len() int { return len(q.messages) - q.head }
+func (q *queue[T]) len() int { return len(q.items) - q.head }
 
-func (q *queue) push(message any) { q.messages = append(q.messages, message) }
+func (q *queue[T]) push(item T) { q.items = append(q.items, item) }
 
-func (q *queue) pop() any {
-	message := q.messages[q.head]
-	q.messages[q.head] = nil
+func (q *queue[T]) pop() T {
+	item := q.items[q.head]
+	q.items[q.head] = *new(T)
 	q.head++
 	switch {
-	case q.len() == 0 && cap(q.messages) > keptMessages:
-		*q = queue{}
+	case q.len() == 0 && cap(q.items) > keptItems:
+		*q = queue[T]{}
 	case q.head >= q.len(): // at least half of the slice is unused
-		q.messages, q.head = slices.Delete(q.messages, 0, q.head), 0
+		q.items, q.head = slices.Delete(q.items, 0, q.head), 0
 	}
-	return message
+	return item
 }

@@ -36,6 +36,8 @@ type System struct {
 	linked  sync.Map   // names of the actors that receive LinkUp and LinkDown
 	actors  actorTable // all actors of this broker, and their failures
 
+	dispatcher dispatcher
+
 	work   workers             // goroutines that Shutdown waits for
 	slots  *semaphore.Weighted // limits the number of background jobs that run at the same time
 	ending chan struct{}       // closed by End
@@ -91,6 +93,7 @@ func New(cfg Config) *System {
 func (s *System) onEvent(event any) {
 	switch e := event.(type) {
 	case *actorSpawned:
+		e.mailbox.dispatcher = &s.dispatcher
 		s.actors.spawned(e)
 	case *actorEnded:
 		s.actors.ended(e)
@@ -130,12 +133,12 @@ var stopOnPanic = actor.NewOneForOneStrategy(0, 0, func(any) actor.Directive { r
 
 // ChildProps returns what the runtime needs to start an actor whose parent is another actor.
 func ChildProps(producer actor.Producer) *actor.Props {
-	return actor.PropsFromProducer(guard(producer), actor.WithMailbox(newMailbox), actor.WithDispatcher(roomy), actor.WithSupervisor(stopOnPanic))
+	return actor.PropsFromProducer(guard(producer), actor.WithMailbox(newMailbox), actor.WithSupervisor(stopOnPanic))
 }
 
 func propsOf(producer actor.Producer) *actor.Props {
 	return actor.PropsFromProducer(guard(producer),
-		actor.WithMailbox(newMailbox), actor.WithDispatcher(roomy), actor.WithGuardian(stopOnPanic), actor.WithSupervisor(stopOnPanic))
+		actor.WithMailbox(newMailbox), actor.WithGuardian(stopOnPanic), actor.WithSupervisor(stopOnPanic))
 }
 
 // Send delivers a message from outside of any actor.
