@@ -87,6 +87,10 @@ func TestDisconnectedLeaderRefusesItsClientsWithinFourSeconds(t *testing.T) {
 			t.Errorf("the disconnected leader refused all requests after %v, want at most 4s", took)
 		}
 
+		cl.await("another broker leads", func() bool {
+			p, _ := cl.members[others[0]].View().Partition(topic, 0)
+			return p.Leader != old.cfg.ID
+		})
 		for _, id := range others {
 			cl.net.heal(old.cfg.ID, id)
 		}

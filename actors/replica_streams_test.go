@@ -60,7 +60,7 @@ func TestFollowerLearnsTheHighWatermarkOnceTheLinkHasRoom(t *testing.T) {
 		if reply := r.one(t, 1); reply.Err != nil {
 			t.Fatal(reply.Err)
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(time.Second)
 		log := other.partitions.Find(topic, 0).Log()
 		if hw := log.CheckpointedHighWatermark(); hw != 0 {
 			t.Fatalf("high watermark of the follower behind a full link = %d, want 0", hw)

@@ -95,6 +95,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	r.shares.lead(epoch)
 	r.behavior.Become(r.leading)
 	r.streams.tick = system.Alarm{Sys: r.sys, Actor: r.self, Message: &leaderTick{epoch}, MinPause: minTickPause}
+	r.streams.announce = system.Alarm{Sys: r.sys, Actor: r.self, Message: &announceTick{epoch}}
 	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
 	r.publish()
 	r.perform(effects)

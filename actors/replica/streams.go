@@ -20,11 +20,10 @@ import (
 
 // streams keeps track of what a leader has sent to its followers. replica.Leader decides what to send.
 type streams struct {
-	all       []*stream    // in the order of the replicas, without the leader itself
-	tick      system.Alarm // sends a leaderTick
-	announce  *time.Timer
-	announced bool      // an announceTick is scheduled
-	move      *throttle // limit of the running move, which the followers that it adds share; nil without a move
+	all      []*stream    // in the order of the replicas, without the leader itself
+	tick     system.Alarm // sends a leaderTick
+	announce system.Alarm // sends an announceTick
+	move     *throttle    // limit of the running move, which the followers that it adds share; nil without a move
 }
 
 // stream keeps track of what the leader has sent to one follower.
@@ -36,6 +35,8 @@ type stream struct {
 	reading   bool         // the leader has requested a piece of the log for this follower, and does not have it yet
 	full      bool         // the link has no room until a LinkRoom arrives
 	resetting bool         // see prepareReset
+
+	announceAt time.Time // when to send an Append without batches; zero after each Append
 
 	throttles []*throttle  // limits for this follower while it is not in sync
 	pace      replica.Pace // has an effect only with throttles
@@ -54,9 +55,6 @@ const (
 	streamWindow = 8 << 20
 	// catchUpBytes is the size of the pieces that are read from the log.
 	catchUpBytes = 1 << 20
-	// announceInterval is how long a new high watermark waits for the next batch to a follower. If there is no batch in
-	// this time, the leader sends the high watermark alone.
-	announceInterval = 5 * time.Millisecond
 	// minTickPause is the shortest pause before a tick, even if its time has passed already.
 	minTickPause = 10 * time.Millisecond
 	// readAgainAfter is the pause after a failed read, before the log is read again for a follower.
@@ -119,9 +117,7 @@ func (s *streams) of(b wire.BrokerID) *stream {
 // end stops all streams, at the end of an epoch.
 func (s *streams) end() {
 	s.tick.Stop()
-	if s.announce != nil {
-		s.announce.Stop()
-	}
+	s.announce.Stop()
 	for _, st := range s.all {
 		st.stopWaiting()
 	}
@@ -261,6 +257,7 @@ func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer
 	switch err := r.sys.Remotes.Post(s.pid, r.self.Id, m); {
 	case err == nil:
 		r.leader.Sent(s.broker, next, lastEpoch)
+		s.announceAt = time.Time{}
 		if len(batches) > 0 {
 			s.sent = append(s.sent, sentAppend{next, len(batches)})
 			s.inFlight += len(batches)
@@ -320,9 +317,19 @@ func (r *replicaActor) onLinkRoom(msg *system.LinkRoom) {
 // that need no batches.
 func (s *streams) arm(r *replicaActor, announce bool) {
 	s.tick.Set(r.leader.NextTick())
-	if announce && !s.announced {
-		s.announced = true
-		s.announce = r.sys.SendAfter(announceInterval, r.self, &announceTick{r.epoch})
+	if !announce {
+		return
+	}
+	now := r.sys.Now()
+	for _, st := range s.all {
+		if !r.leader.Announce(st.broker) {
+			continue
+		}
+		at := now.Add(r.leader.AnnounceDelay(st.broker, r.partitions.ReadFromRack))
+		if st.announceAt.IsZero() || at.Before(st.announceAt) {
+			st.announceAt = at
+		}
+		s.announce.Set(st.announceAt)
 	}
 }
 
@@ -340,13 +347,17 @@ func (r *replicaActor) onAnnounceTick(msg *announceTick) {
 	if msg.epoch != r.epoch {
 		return
 	}
-	r.streams.announced = false
+	r.streams.announce.Rang()
+	now := r.sys.Now()
 	for _, s := range r.streams.all {
-		if !r.leader.Announce(s.broker) || s.full {
-			continue
+		switch {
+		case !r.leader.Announce(s.broker) || s.full:
+		case now.Before(s.announceAt):
+			r.streams.announce.Set(s.announceAt)
+		default:
+			m := &wire.Append{}
+			r.leader.Header(s.broker, m)
+			r.sendAppend(s, nil, nil, m.PrevOffset, m.PrevEpoch)
 		}
-		m := &wire.Append{}
-		r.leader.Header(s.broker, m)
-		r.sendAppend(s, nil, nil, m.PrevOffset, m.PrevEpoch)
 	}
 }

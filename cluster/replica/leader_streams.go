@@ -1,6 +1,10 @@
 package replica
 
-import "github.com/troupe-mq/troupe/wire"
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // To stream to a follower means to send it new records in Appends, without a request from the follower.
 
@@ -42,6 +46,28 @@ func (l *Leader) MayThrottle(b wire.BrokerID) bool {
 func (l *Leader) Announce(b wire.BrokerID) bool {
 	f := l.find(b)
 	return f != nil && l.announce(f)
+}
+
+// The results of AnnounceDelay.
+const (
+	shortAnnounceDelay = 5 * time.Millisecond
+	longAnnounceDelay  = 250 * time.Millisecond
+)
+
+// AnnounceDelay returns how long an announcement to a broker may wait for the next batch, whose Append makes the announcement
+// needless. The parameter "serves" is true if consumers may read from this follower.
+//
+// Most followers need the high watermark only when they become the leader, and then the ISR confirms it within one round trip.
+func (l *Leader) AnnounceDelay(b wire.BrokerID, serves bool) time.Duration {
+	f := l.find(b)
+	switch {
+	case serves:
+	case f.sentStart < l.start: // records were deleted, or the follower waits for its first Append before it acknowledges anything
+	case len(l.leadership.ISR) <= l.leadership.MinISR: // without this leader, the ISR is too small to advance the high watermark
+	default:
+		return longAnnounceDelay
+	}
+	return shortAnnounceDelay
 }
 
 // Header fills in the next Append to a broker, except for the fields Sender, Batches and Buffer.

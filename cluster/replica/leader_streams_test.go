@@ -146,6 +146,28 @@ func TestLeaderAnnouncesHighWatermarkAndLogStartWithoutRecords(t *testing.T) {
 	}
 }
 
+func TestAnnouncementWaitsLongUnlessFollowerNeedsIt(t *testing.T) {
+	own := log(3, 5)
+	l := leading(three(1, 2, 3), own)
+	expect := func(when string, serves bool, want time.Duration) {
+		t.Helper()
+		if got := l.AnnounceDelay(2, serves); got != want {
+			t.Errorf("delay %s = %v, want %v", when, got, want)
+		}
+	}
+	l.Positioned(position(2, 3, 5), own, t0)
+	expect("of the first Append", false, shortAnnounceDelay)
+	stream(l, 5)
+	l.Positioned(position(3, 3, 5), own, t0)
+	expect("of a high watermark", false, longAnnounceDelay)
+	expect("for a follower that serves consumers", true, shortAnnounceDelay)
+	l.StartMoved(3)
+	expect("of a log start", false, shortAnnounceDelay)
+	stream(l, 5)
+	l.Configure(3)
+	expect("with no more than min.insync.replicas", false, shortAnnounceDelay)
+}
+
 func TestLeaderRepeatsUnansweredProbesAtGrowingIntervals(t *testing.T) {
 	l, _ := NewLeader(three(1, 2), LogState{}, t0)
 	l.LinkDown(3)

@@ -29,7 +29,7 @@ type replicaActor struct {
 
 	imageChanged bool          // a new metadata image has arrived during a truncation, and must be applied after it
 	nextTick     time.Duration // zero if no tick is scheduled
-	announcing   bool          // a call of announce is scheduled
+	announcing   time.Duration // delay of the scheduled call of announce, or 0
 
 	producers *replica.Producers
 	parked    replica.Parked[*request]

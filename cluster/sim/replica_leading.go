@@ -27,9 +27,8 @@ func (r *replicaActor) perform(effects replica.Effects) {
 	if effects.Stream {
 		r.stream()
 	}
-	if effects.Announce && !r.announcing {
-		r.announcing = true
-		r.w.At(5*time.Millisecond, &r.process.Process, r.announce)
+	if effects.Announce {
+		r.scheduleAnnounce()
 	}
 	if effects.Propose != nil {
 		r.propose(effects.Propose)
@@ -99,10 +98,23 @@ func (r *replicaActor) sendAppend(to wire.BrokerID) bool {
 	return true
 }
 
+// scheduleAnnounce makes sure that announce is called within the shortest delay that the rules name for a follower.
+func (r *replicaActor) scheduleAnnounce() {
+	for _, other := range r.w.machines {
+		if r.leader == nil || !r.leader.Announce(other.id) {
+			continue
+		}
+		if delay := r.leader.AnnounceDelay(other.id, false); r.announcing == 0 || delay < r.announcing {
+			r.announcing = delay
+			r.w.At(delay, &r.process.Process, r.announce)
+		}
+	}
+}
+
 // announce sends empty Appends to the followers that have all records, but not the newest high watermark or log start
 // offset.
 func (r *replicaActor) announce() {
-	r.announcing = false
+	r.announcing = 0
 	if r.leader == nil || !r.running() {
 		return
 	}
