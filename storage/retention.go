@@ -103,7 +103,7 @@ func (l *Log) detachOldest(n int) []*segment {
 	}
 	for _, s := range dropped {
 		l.size.Add(-s.size)
-		if s.dirty && l.journal.unsettled() {
+		if s.dirty {
 			l.journal.dropped = append(l.journal.dropped, s)
 			l.dir.syncer.request(l)
 		}
