@@ -31,8 +31,9 @@ func (d *Dir) replayJournal() error {
 		return d.salvageJournal(r)
 	}
 	err = d.withSpare(r.Checkpoint.Shape, func() error {
-		if !r.Checkpoint.Exists() {
-			return d.fsys.SyncDir(d.path) // a kill may have come before this checkpoint was durable
+		// A kill may have come before the checkpoint was durable, or the deletion of a log whose entries the replay skips.
+		if err := d.fsys.SyncDir(d.path); err != nil || !r.Checkpoint.Exists() {
+			return err
 		}
 		if err := d.replayEntries(r); err != nil {
 			return err
