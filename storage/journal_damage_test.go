@@ -1,0 +1,112 @@
+package storage_test
+
+import (
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
+)
+
+// Each log must be short after the damage, however often the next start is interrupted.
+func TestJournalDamageMakesAllLogsShort(t *testing.T) {
+	eachStory(t, []story{
+		harmed("frame in the middle", func(w *world) { w.powerCut(); w.rotFrame(1) }),
+		harmed("frame in the middle after a kill", func(w *world) { w.kill(); w.rotFrame(1) }),
+		harmed("last frame below the saved head", func(w *world) { w.tick(); w.powerCut(); w.rotFrame(3) }),
+		harmed("header of the ring", func(w *world) { w.powerCut(); w.must(w.disk.Rot(ringPath, 10)) }),
+		harmed("missing ring", func(w *world) { w.powerCut(); w.lose(ringPath) }),
+		harmed("empty ring", func(w *world) { w.powerCut(); w.replace(ringPath, nil) }),
+		harmed("shortened ring", func(w *world) { w.powerCut(); w.replace(ringPath, w.read(ringPath)[:3*journal.BlockBytes]) }),
+		harmed("older ring", goesBack(ringPath, func(w *world) { w.journaled("c"); w.tick() })),
+		harmed("ring of an earlier journal", goesBack(ringPath, nextJournal)),
+
+		harmed("bit of the checkpoint", func(w *world) { w.truncate("a", 2); w.powerCut(); w.must(w.disk.Rot(checkpointPath, 12)) }),
+		harmed("missing checkpoint", func(w *world) { w.truncate("a", 2); w.powerCut(); w.lose(checkpointPath) }),
+		harmed("both files missing", func(w *world) { w.powerCut(); w.lose(checkpointPath); w.lose(ringPath) }),
+		harmed("older checkpoint", goesBack(checkpointPath, func(w *world) { w.truncate("a", 2) })),
+		harmed("older checkpoint without a witness", goesBack(checkpointPath, func(w *world) {
+			w.truncate("a", 2)
+			w.journaled("b")
+			w.lose("data/.serial")
+		})),
+		harmed("both files older", goesBack(ringPath, goesBack(checkpointPath, func(w *world) { w.journaled("c"); w.tick() }))),
+		harmed("checkpoint of an earlier journal", goesBack(checkpointPath, nextJournal)),
+		harmed("checkpoint from between two journals", func(w *world) {
+			w.trim()
+			w.tickAfter(time.Hour)
+			goesBack(checkpointPath, nextJournal)(w)
+		}),
+	}, story.crashAtEachStep)
+}
+
+func TestJournalWithDamageIsReplayedAndKept(t *testing.T) {
+	playStory(t, func(w *world) {
+		liveEntries(w)
+		w.powerCut()
+		w.rotFrame(1)
+		w.logs["b"].withdraw(2) // only this record is lost
+		w.doubt = true
+		w.verify()
+		w.expect(w.dirs["data"].JournalDamage() != nil, "JournalDamage = nil, want the reason")
+		files, err := w.disk.ReadDir("data")
+		kept := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasSuffix(f.Name(), ".damaged") })
+		w.expect(kept, "files = %v, %v; want the damaged ring among them", files, err)
+
+		w.powerCut()
+		w.verify()
+		w.expect(w.dirs["data"].JournalDamage() == nil, "the second start reports the damage again")
+	})
+}
+
+// harmed returns the story of a start after a crash with damage. Each record that was only in the journal may be lost.
+func harmed(name string, crash func(*world)) story {
+	given := func(w *world) {
+		liveEntries(w)
+		crash(w)
+		w.doubt = true
+		for _, l := range w.logs {
+			l.withdraw(1)
+		}
+	}
+	return story{name, given, (*world).openDirs}
+}
+
+// goesBack returns a power cut after which a file has its content from before some actions.
+func goesBack(file string, actions func(*world)) func(*world) {
+	return func(w *world) {
+		older := w.read(file)
+		actions(w)
+		w.powerCut()
+		w.replace(file, older)
+	}
+}
+
+func nextJournal(w *world) {
+	w.stop()
+	w.startWithJournal()
+	w.journaled("a")
+}
+
+// rotFrame flips a bit in the n-th frame, counted from 0. Each frame must have one block.
+func (w *world) rotFrame(n int64) {
+	w.must(w.disk.Rot(ringPath, (1+n)*journal.BlockBytes+smallValueBytes/2))
+}
+
+func (w *world) read(file string) []byte {
+	content, err := disk.ReadFile(w.disk, file, 1<<20)
+	w.must(err)
+	return content
+}
+
+func (w *world) replace(file string, content []byte) {
+	w.must(disk.ReplaceFile(w.disk, file, content, disk.FilePerm, disk.Durably))
+}
+
+func (w *world) lose(file string) {
+	w.must(w.disk.Remove(file))
+	w.must(w.disk.SyncDir("data"))
+}

@@ -1,0 +1,253 @@
+package storage_test
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/troupe-mq/troupe/storage/faultfs"
+	"github.com/troupe-mq/troupe/storage/journal"
+)
+
+// story is a use of the journal. The tests interrupt only its second part.
+type story struct {
+	name        string
+	given, when func(*world)
+}
+
+// liveEntries writes four frames. Records 1 to 3 of log a and record 2 of log b are then durable only in the journal.
+func liveEntries(w *world) {
+	w.startWithJournal()
+	w.journaled("a b a a")
+	for _, l := range w.logs {
+		w.must(w.disk.SyncDir("data/" + l.ref.String())) // so that losingName counts only the changes of the story
+	}
+}
+
+func smallestRing(w *world) {
+	w.cfg.JournalBytes = journal.MinBytes
+	w.startWithJournal()
+}
+
+var stories = []story{
+	// Appends.
+	{"small and large appends", liveEntries, func(w *world) {
+		w.journaled("c")
+		w.expectEntries(0, func() { w.large("a c") })
+		w.journaled("a b")
+		w.tick()
+		w.journaled("c")
+	}},
+	{"shared frame", liveEntries, func(w *world) {
+		w.hold(journal.RingFile)
+		w.small("a b c a b c a b c")
+		w.expectEntries(9, w.release)
+	}},
+	{"small append overtakes the sync of a large one", liveEntries, func(w *world) {
+		w.hold("*.log")
+		w.large("a")
+		w.journaled("a b")
+		w.expectEntries(0, func() { w.large("c c c"); w.small("c") }) // too much to write twice
+	}},
+	{"large append overtakes a frame", liveEntries, func(w *world) {
+		w.hold(journal.RingFile)
+		w.small("a")
+		w.large("a")
+		w.small("a")
+		w.expectEntries(2, w.release)
+	}},
+	{"change of durability", liveEntries, func(w *world) {
+		w.setFsync("a", false)
+		w.expectEntries(0, func() { w.small("a a") })
+		w.setFsync("a", true)
+		w.journaled("a")
+	}},
+	{"new segments", liveEntries, func(w *world) {
+		w.roll("a")
+		w.journaled("a")
+		w.hold(journal.RingFile)
+		w.small("b")
+		w.roll("b")
+		w.release()
+		w.journaled("b")
+	}},
+	{"closed dirty files", func(w *world) { w.volume, w.cfg.MaxOpenFiles = true, 1; liveEntries(w) }, func(w *world) {
+		w.journaled("c b")
+		w.trim()
+		w.journaled("a b c a")
+		w.truncate("a", 5)
+		w.journaled("b c")
+	}},
+
+	// Records that go away.
+	{"retention", liveEntries, func(w *world) {
+		w.expire("a")
+		w.small("a")
+		w.journaled("a a")
+		w.truncate("a", 6) // marks the entries of the removed segment before the epoch file has the new start
+		w.tick()
+	}},
+	{"retention overtakes the syncer", liveEntries, func(w *world) {
+		w.hold("*.log")
+		w.large("b c")
+		w.expire("c")
+		w.release()
+		w.small("c")
+		w.journaled("c")
+	}},
+	{"delete records", liveEntries, func(w *world) {
+		w.deleteRecords("a", 3) // above the synced offset
+		w.tick()
+		w.hold("*.log")
+		w.large("c")
+		w.roll("a")
+		w.deleteRecords("a", 4)
+		w.tick()
+		w.release()
+		w.journaled("a")
+	}},
+	{"truncation", liveEntries, func(w *world) {
+		w.truncate("a", 2)
+		w.small("a")
+		w.journaled("a a")
+		w.truncate("a", 2) // the next segment gets the same name
+		w.small("a")
+		w.journaled("a")
+	}},
+	{"truncation overtakes a frame", liveEntries, func(w *world) {
+		w.hold(journal.RingFile)
+		w.small("a a")
+		w.truncate("a", 2)
+		w.expectEntries(2, w.release)
+		w.small("a")
+	}},
+	{"reset", liveEntries, func(w *world) {
+		w.reset("a", 0)
+		w.reset("b", 100)
+		w.small("a b")
+		w.journaled("a b")
+	}},
+	{"compaction", liveEntries, func(w *world) {
+		w.roll("a")
+		w.journaled("a")
+		w.compact("a")
+		w.journaled("a")
+	}},
+
+	// Logs that go away.
+	{"deletion", liveEntries, func(w *world) { w.delete("a") }},
+	{"deletion and trim", liveEntries, func(w *world) {
+		w.delete("a")
+		w.trim()
+		w.journaled("b")
+	}},
+	{"slow deletion", liveEntries, func(w *world) {
+		w.large("b") // so the trim writes no other checkpoint, which would sync the directory
+		w.deleteDuring("a", w.trim)
+		w.journaled("b")
+	}},
+	{"deletion and return", liveEntries, func(w *world) {
+		w.hold(journal.RingFile)
+		w.small("a a")
+		w.delete("a")
+		w.recreate("a")
+		w.small("a")
+		w.expectEntries(2, w.release)
+		w.journaled("a")
+	}},
+	{"close and reopen", liveEntries, func(w *world) {
+		w.must(w.logs["b"].Close())
+		w.open("a")
+		w.small("a")
+		w.journaled("a")
+		w.trim()
+	}},
+	{"refill", func(w *world) { liveEntries(w); w.roll("a"); w.tick(); w.rot("a", 2) }, func(w *world) {
+		w.refill("a", 2)
+		w.small("a")
+		w.journaled("a")
+	}},
+	{"move there and back", func(w *world) { w.paths = []string{"data", "more"}; liveEntries(w) }, func(w *world) {
+		w.move("a", "more")
+		w.truncate("a", 2)
+		w.move("a", "data")
+		w.small("a")
+		w.journaled("a")
+	}},
+
+	// Room in the ring.
+	{"trim", liveEntries, func(w *world) {
+		w.trim()
+		w.journaled("a b")
+	}},
+	{"appends during a trim", liveEntries, func(w *world) {
+		w.hold("*.log")
+		w.trim()
+		w.journaled("a c")
+		w.release()
+	}},
+	{"laps of the ring", smallestRing, func(w *world) {
+		w.journaled("a b c")
+		w.expectEntries(1, func() { w.append("a", journal.BlockBytes) }) // in the last block and the first
+		w.journaled("b c a b c")
+	}},
+	{"full ring", smallestRing, func(w *world) {
+		w.hold(journal.CheckpointFile + "*")
+		w.journaled("a b c a")
+		w.small("b c")
+		w.release()
+		w.journaled("a")
+	}},
+
+	// The beginning and the end of a journal.
+	{"format upgrade and first ring", (*world).start, func(w *world) {
+		w.demandJournal()
+		w.journaled("a b")
+	}},
+	{"clean stop", liveEntries, func(w *world) {
+		w.stop()
+		w.expectRing(false)
+	}},
+	{"an hour unused", liveEntries, func(w *world) {
+		w.trim()
+		w.tickAfter(59 * time.Minute)
+		w.expectRing(true)
+		w.tickAfter(time.Minute)
+		w.expectRing(false)
+		w.demandJournal()
+		w.journaled("a b")
+	}},
+	{"disk at its reserve", func(w *world) { w.cfg.ReserveBytes = 1 << 20; liveEntries(w) }, func(w *world) {
+		w.faults.SetFree(w.cfg.ReserveBytes - 1)
+		w.tick()
+		w.expectRing(false)
+		w.tick()
+		w.demandJournal() // the ring's space is enough for appends, but not for another ring
+		w.expectRing(false)
+	}},
+	{"disk without a free byte", func(w *world) { w.cfg.ReserveBytes = 1; liveEntries(w) }, func(w *world) {
+		w.faults.SetFree(0)
+		w.tick()
+		w.expectRing(false)
+	}},
+	{"no room to overwrite the ring", liveEntries, func(w *world) {
+		w.faults.Fail(faultfs.Rule{Kind: faultfs.Write, Match: faultfs.Base(journal.RingFile), Err: syscall.ENOSPC, Short: 100})
+		w.expectEntries(0, func() { w.small("a b") })
+		w.tick()
+		w.expectRing(false)
+	}},
+
+	// The next process.
+	{"new ring after a kill", func(w *world) { liveEntries(w); w.kill() }, func(w *world) {
+		w.startWithJournal()
+		w.journaled("a b")
+	}},
+	{"replay on a full disk", func(w *world) { liveEntries(w); w.powerCut(); w.faults.SetFree(0) }, func(w *world) {
+		w.start()
+		w.expectRing(false)
+	}},
+	{"journal turned off after a crash", func(w *world) { liveEntries(w); w.powerCut(); w.cfg.JournalBytes = 0 }, func(w *world) {
+		w.start()
+		w.demandJournal()
+		w.expectRing(false)
+	}},
+}
