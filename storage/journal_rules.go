@@ -46,3 +46,10 @@ func (p *pace) after(shared bool) time.Duration {
 	}
 	return frameInterval
 }
+
+// trimPause returns the pause after each few logs of a trim. It spreads their writes over a third of the time since the last trim began.
+// So under a steady load, the trim ends well before the ring is full.
+func trimPause(logs int, since time.Duration) time.Duration {
+	const longest = 200 * time.Millisecond
+	return min(longest, min(since, trimAfter)/3/time.Duration(logs/syncFilesMax+1))
+}

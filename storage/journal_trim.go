@@ -15,8 +15,6 @@ const (
 	trimAfter = 20 * time.Second
 	// unusedAfter is the time without entries after which a ring is removed, because it may have the bytes of deleted records.
 	unusedAfter = time.Hour
-	// trimPause is the pause after each few logs of a trim, in which the frames have the disk for themselves.
-	trimPause = 20 * time.Millisecond
 )
 
 // trimmer creates the ring of a directory, frees room in it, and removes it. Each step is durable before the next:
@@ -61,7 +59,7 @@ func (t *trimmer) step() error {
 	case !accepting || !d.Writable() || used == 0 && since >= unusedAfter:
 		return t.end()
 	case used >= d.cfg.JournalBytes/2 || used > 0 && since >= trimAfter:
-		return t.trim(head)
+		return t.trim(head, since)
 	}
 	return nil
 }
@@ -105,10 +103,10 @@ func (t *trimmer) begin() error {
 	return err
 }
 
-// trim moves the tail up to the end of a durable frame.
-func (t *trimmer) trim(to journal.Position) error {
+// trim moves the tail up to the end of a durable frame. The last trim began the given time ago.
+func (t *trimmer) trim(to journal.Position, since time.Duration) error {
 	t.trimmed = t.dir.cfg.Now()
-	if !t.settleAll() {
+	if !t.settleAll(trimPause(t.journal.unsettledLogs(), since)) {
 		return nil
 	}
 	return t.save(func(c *journal.Checkpoint) { c.Tail = to })
@@ -119,7 +117,7 @@ func (t *trimmer) end() error {
 	d, j := t.dir, t.journal
 	j.setAccepting(false)
 	<-t.committer.done
-	if d.Err() != nil || !t.settleAll() {
+	if d.Err() != nil || !t.settleAll(0) {
 		return nil
 	}
 	err := d.withSpare(t.committer.ring.Shape, func() error {
@@ -165,7 +163,7 @@ func (t *trimmer) save(change func(*journal.Checkpoint)) error {
 
 // settleAll has the syncer settle all present entries, and returns false if the directory fails or closes first. It passes the logs a few
 // at a time, so that frames never wait for many writes.
-func (t *trimmer) settleAll() bool {
+func (t *trimmer) settleAll(pause time.Duration) bool {
 	for rest := t.journal.unsettledEntries(); len(rest) > 0; {
 		n := min(len(rest), syncFilesMax)
 		if t.isUrgent() {
@@ -179,7 +177,7 @@ func (t *trimmer) settleAll() bool {
 				return false
 			}
 		}
-		if rest = rest[n:]; len(rest) > 0 && !t.dir.sleep(trimPause) {
+		if rest = rest[n:]; len(rest) > 0 && !t.dir.sleep(pause) {
 			return false
 		}
 	}
@@ -192,7 +190,7 @@ func (t *trimmer) isUrgent() bool {
 	d, j := t.dir, t.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	tight, late := j.buffer.Used() >= j.next.Bytes/8*7, d.cfg.Now().Sub(t.trimmed) >= trimAfter/2
+	tight, late := j.buffer.Used() >= j.next.Bytes/8*7, d.cfg.Now().Sub(t.trimmed) >= trimAfter*3/4
 	return !j.accepting || tight || late || d.files.atLimit()
 }
 
