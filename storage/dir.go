@@ -57,7 +57,7 @@ type Dir struct {
 	boot string
 	// pagesLost is set if a write of an earlier process has failed since the machine started: see Dir.LostPages.
 	pagesLost bool
-	// earlierRecovery has the recovery points that OpenDir has read. It never changes.
+	// earlierRecovery has the recovery points that OpenDir has read; see also expectJournaled. It never changes afterwards.
 	earlierRecovery offsetCheckpoint
 	journalDamage   error // see Dir.JournalDamage
 
@@ -155,8 +155,7 @@ func (d *Dir) load() error {
 		if err := saveIdentity(d.fsys, d.path, d.identity); err != nil {
 			return err
 		}
-		// The entry of the log directory in its parent must be durable too.
-		if err := d.fsys.SyncDir(filepath.Dir(d.path)); err != nil {
+		if err := d.syncParents(); err != nil {
 			return err
 		}
 	case err != nil:
@@ -184,6 +183,15 @@ func (d *Dir) load() error {
 	}
 	d.keepMissing(recovery)
 	return nil
+}
+
+// syncParents makes the path of a new log directory durable. OpenDir may have created several of its levels.
+func (d *Dir) syncParents() error {
+	parent := filepath.Dir(d.path)
+	for above := parent; above != filepath.Dir(above); above = filepath.Dir(above) {
+		_ = d.fsys.SyncDir(filepath.Dir(above)) // a level that existed before may be unreadable or read-only
+	}
+	return d.fsys.SyncDir(parent)
 }
 
 func anyKey[V any](m map[partitionName]V, is func(partitionName) bool) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -468,5 +470,18 @@ func TestOpenLogFailsIfDirectoryHasDisappeared(t *testing.T) {
 	}
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("Stat of the directory returned %v, want %v: it must not be created again", err, fs.ErrNotExist)
+	}
+}
+
+func TestNewDirectoryWithNewParentsSurvivesPowerCut(t *testing.T) {
+	const path = "/var/troupe/disk1"
+	fsys := crashfs.New()
+	d, err := OpenDir(fsys, path, testDirConfig(), slog.New(slog.DiscardHandler))
+	must(t, err)
+	must(t, d.Close())
+	for seed := range uint64(20) {
+		if _, err := ReadIdentity(fsys.Crash(rand.New(rand.NewPCG(seed, 0))), path); err != nil {
+			t.Fatalf("identity after a power cut: %v, want no error", err)
+		}
 	}
 }

@@ -96,9 +96,10 @@ type replayedSegment struct {
 
 // replayEntries durably writes the live entries above the recovery points to the segments.
 func (d *Dir) replayEntries(from *journal.Reader) error {
-	began, bytes := d.cfg.Now(), 0
+	began, bytes, missing := d.cfg.Now(), 0, false
 	r := replay{dir: d, segments: map[replayedSegment][]journal.Entry{}}
 	err := from.Each(func(e journal.Entry) error {
+		missing = d.expectJournaled(e) || missing
 		if !d.earlierRecovery.needs(e) {
 			return nil
 		}
@@ -116,6 +117,9 @@ func (d *Dir) replayEntries(from *journal.Reader) error {
 		return err
 	}
 	d.log.Info("journal replayed", "dir", d.path, "bytes", bytes, "took", d.cfg.Now().Sub(began))
+	if missing {
+		return d.writeCheckpoints()
+	}
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -83,6 +84,20 @@ func (d *Dir) keepMissing(recovery offsetCheckpoint) {
 			d.partitions[name] = &partitionState{recovery: offset, missing: true}
 		}
 	}
+}
+
+// expectJournaled raises the recovery point of a missing partition to the end of an entry, and returns whether the partition is missing.
+// An operator may have moved its log to another directory after a power cut, without these records: see RecoveryPointOf.
+func (d *Dir) expectJournaled(e journal.Entry) bool {
+	name, _ := parsePartitionName(e.Log) // no partition has an invalid name
+	p := d.partitions[name]
+	if p == nil || !p.missing {
+		return false
+	}
+	p.recovery = max(p.recovery, e.End)
+	d.earlierRecovery[name] = p.recovery
+	d.due.Or(dueRecovery)
+	return true
 }
 
 // DoubtNewLog makes the log that OpenLog creates for a partition short, although the directory has no trace of an earlier log.
