@@ -63,7 +63,7 @@
 // The files have Apache Kafka's format, so Kafka's tools read them. FORMAT.md describes every byte.
 //
 // Begin with log.go, append.go and roll.go, which begins new segments; then read.go, syncer.go, recover.go and keeper.go.
-// journal.go explains how small appends share their disk writes.
+// journal.go explains how small appends share their disk writes. inspect_journal.go reads the journal for Dump and Verify.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
 // move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -27,7 +28,9 @@ type Dumped struct {
 	Time     *DumpedTime
 	Aborted  *AbortedTransaction
 	Producer *wire.ProducerBatch
-	Text     string // line of a text file, or an entry of an .appended file, which has the times when batches were appended
+	Text     string // line of a text file, entry of the journal, or entry of an .appended file, which has the times of appends
+
+	OnlyInJournal bool // the segment gets the batch when the journal is replayed
 
 	// Damage is the reason why the item is invalid, or nil. After an invalid batch, Dump skips the rest of the segment.
 	Damage error
@@ -61,6 +64,9 @@ func (d Dumped) String() string {
 		}
 		if d.Marker != nil {
 			fmt.Fprintf(&b, " endTxnMarker: %s coordinatorEpoch: %d", MarkerKind(d.Marker), d.Marker.CoordinatorEpoch)
+		}
+		if d.OnlyInJournal {
+			b.WriteString(" onlyInJournal: true")
 		}
 		for _, r := range d.Records {
 			fmt.Fprintf(&b, "\n| offset: %d timestamp: %d key: %q value: %q", r.Offset, r.Timestamp, r.Key, r.Value)
@@ -101,9 +107,14 @@ type DumpOptions struct {
 
 // Dump calls visit for each item in a file of a log, in all files of a partition's directory, or in a whole log
 // directory. It writes nothing, and may run while a broker uses the directory. An invalid item has its Damage set. Dump
-// returns the error of visit, or an error if a file cannot be read at all.
+// returns the error of visit, or an error if a file cannot be read at all. Segments include the batches that are only in the journal.
 func Dump(fsys disk.FS, path string, opts DumpOptions, visit func(Dumped) error) error {
-	return eachLogFile(fsys, path, func(name string) error { return dumpFile(fsys, name, opts, visit) })
+	report := InspectJournal(fsys, path)
+	err := eachLogFile(fsys, path, func(name string) error { return dumpFile(patchedFS{fsys, report.patches}, name, opts, visit) })
+	if err == nil && report.Damage != nil {
+		return visit(Dumped{File: report.File, Damage: report.Damage})
+	}
+	return err
 }
 
 // eachLogFile calls fn for a file, or for each log file in a directory.
@@ -165,7 +176,11 @@ const (
 	bootsFile
 	topicIDFile
 	identityFile
+	ringFile
+	ringCheckpointFile
 )
+
+func (k fileKind) ofJournal() bool { return k == ringFile || k == ringCheckpointFile }
 
 func kindOf(path string) fileKind {
 	name := filepath.Base(path)
@@ -180,6 +195,10 @@ func kindOf(path string) fileKind {
 		return topicIDFile
 	case metaFile:
 		return identityFile
+	case journal.RingFile:
+		return ringFile
+	case journal.CheckpointFile:
+		return ringCheckpointFile
 	}
 	if _, _, ok := parseSwap(name); ok {
 		return segmentFile
@@ -230,6 +249,8 @@ func dumpFile(fsys disk.FS, name string, opts DumpOptions, visit func(Dumped) er
 	switch kind {
 	case unknownFile:
 		return fmt.Errorf("%s: not a file of a log directory", name)
+	case ringFile:
+		return dumpRing(fsys, name, visit)
 	case segmentFile, offsetIndexFile, timeIndexFile, appendedFile, abortedFile:
 	default:
 		return dumpSmall(fsys, name, kind, visit)
@@ -286,7 +307,7 @@ func dumpSegment(f disk.File, name string, base wire.Offset, size int64, opts Du
 		case err != nil:
 			return visit(Dumped{File: name, Position: w.pos, Damage: err})
 		}
-		d := Dumped{File: name, Position: w.pos, Batch: &h}
+		d := Dumped{File: name, Position: w.pos, Batch: &h, OnlyInJournal: isPatched(f, w.pos)}
 		if h.Control() {
 			if d.Marker, err = w.marker(&h); err != nil {
 				return err

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"path/filepath"
 	"slices"
@@ -74,7 +75,7 @@ func (d *Dir) MarkShort(ref LogRef, end wire.Offset) error {
 	return writeFileAtomically(d.fsys, filepath.Join(d.path, ref.String(), lossMarkerFile), encodeLossMarker(end), disk.NotDurably)
 }
 
-// FindStrays returns the directories of the logs that were set aside in a log directory, with their sizes. It needs no
+// FindStrays returns the logs and the damaged journals that were set aside in a log directory, with their sizes. It needs no
 // lock on the log directory. The result lacks what FindStrays cannot read.
 func FindStrays(fsys disk.FS, path string) []wire.Stray {
 	return findStrays(fsys, path, math.MaxInt)
@@ -83,17 +84,21 @@ func FindStrays(fsys disk.FS, path string) []wire.Stray {
 // maxReportedStrays limits the work for one call of Dir.Strays, and the size of a report.
 const maxReportedStrays = 200
 
-// Strays is like FindStrays for this directory, but returns only the first 200 directories.
+// Strays is like FindStrays for this directory, but returns only the first 200.
 func (d *Dir) Strays() []wire.Stray { return findStrays(d.fsys, d.path, maxReportedStrays) }
 
 func findStrays(fsys disk.FS, path string, limit int) (strays []wire.Stray) {
 	entries, _ := fsys.ReadDir(path)
 	for _, entry := range entries {
-		if !entry.IsDir() || !strings.HasSuffix(entry.Name(), strayDirMark) || len(strays) == limit {
+		stray, files := wire.Stray{Path: filepath.Join(path, entry.Name())}, []fs.DirEntry{entry}
+		switch {
+		case len(strays) == limit:
+			return strays
+		case entry.IsDir() && strings.HasSuffix(entry.Name(), strayDirMark):
+			files, _ = fsys.ReadDir(stray.Path)
+		case !IsDamagedJournal(stray.Path):
 			continue
 		}
-		stray := wire.Stray{Path: filepath.Join(path, entry.Name())}
-		files, _ := fsys.ReadDir(stray.Path)
 		for _, file := range files {
 			if info, err := file.Info(); err == nil {
 				stray.Bytes += info.Size()

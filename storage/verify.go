@@ -20,8 +20,14 @@ const maxDamage = 10_000
 // batches and segments, their leader epochs, the snapshots and the checkpoints, and whether a partition's directory or its
 // oldest segments are missing. Verify writes nothing, and may run while a broker uses the directory. It returns an error if
 // a file cannot be read at all.
+//
+// Verify also checks the journal. Bytes that its replay will restore are no damage.
 func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
-	v := verifier{fsys: fsys}
+	report := InspectJournal(fsys, path)
+	v := verifier{fsys: patchedFS{fsys, report.patches}}
+	if report.Damage != nil {
+		v.report(disk.Damage{File: report.File, Offset: wire.NoOffset, What: report.Damage.Error() + ", so each log may lack its newest records"})
+	}
 	var names []string
 	if err := eachLogFile(fsys, path, func(name string) error { names = append(names, name); return nil }); err != nil {
 		return nil, err
@@ -86,6 +92,8 @@ func (v *verifier) file(name string, last bool) error {
 	case unknownFile:
 		return errors.New("not a file of a log directory")
 	case segmentFile, offsetIndexFile, timeIndexFile, abortedFile:
+	case ringFile, ringCheckpointFile:
+		return nil // InspectJournal has checked them together
 	case appendedFile:
 		return nil // the file is never synced, so its end may be invalid
 	default:

@@ -55,7 +55,7 @@ func (v *verifier) findMissing(path string) (found []disk.Damage) {
 			renamed[dir[:dot]] = true // deleted or set aside
 		}
 	}
-	starts, points := v.checkpoint(root, logStartFile), v.checkpoint(root, recoveryPointFile)
+	starts, points := peekCheckpoint(v.fsys, root, logStartFile), peekCheckpoint(v.fsys, root, recoveryPointFile)
 	for name, base := range bases {
 		if d, short := v.missingStart(filepath.Join(root, name.String()), base, starts[name], points[name]); short {
 			found = append(found, d)
@@ -120,9 +120,9 @@ func (v *verifier) missingStart(dir string, base, start, point wire.Offset) (d d
 	return disk.Damage{File: dir, Offset: start, What: fmt.Sprintf("%v, from this offset up to %d", errStartMissing, base)}, start < base
 }
 
-// checkpoint returns the content of a checkpoint file, or nil if it cannot be read.
-func (v *verifier) checkpoint(dir, name string) offsetCheckpoint {
-	content, err := disk.ReadFile(v.fsys, filepath.Join(dir, name), maxCheckpointBytes)
+// peekCheckpoint returns the content of a checkpoint file, or nil if it cannot be read.
+func peekCheckpoint(fsys disk.FS, dir, name string) offsetCheckpoint {
+	content, err := disk.ReadFile(fsys, filepath.Join(dir, name), maxCheckpointBytes)
 	if err != nil {
 		return nil
 	}

@@ -152,6 +152,9 @@ func findingOfWarning(broker, warning string) Finding {
 	if f, ok := findingOfCertificate(broker, warning); ok {
 		return f
 	}
+	if f, ok := findingOfJournal(broker, warning); ok {
+		return f
+	}
 	if problem, command, ok := explain.TierWarning(warning); ok {
 		return Finding{Subject: broker, Problem: problem, Mend: command}
 	}

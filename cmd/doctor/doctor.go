@@ -6,6 +6,7 @@
 //	balance.go                empty and overloaded brokers, and what keeps the cluster from balancing itself
 //	backups.go                missing, failed and old backups, and a restore that has not ended
 //	tiers.go                  the store of tiered topics: whether it works, and is the same for all brokers
+//	journals.go               damaged journals, before and after the start of the broker
 //	certificates.go           certificates that are missing, not valid, or about to expire
 //	settings.go               settings that a broker objects to
 //	upgrade.go                a rolling upgrade, before the first broker restarts

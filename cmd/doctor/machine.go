@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/explain"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -31,6 +32,7 @@ type Disk struct {
 	Total      int64         // bytes
 	Free       int64         // bytes
 	Sync       time.Duration // typical time of a write with fsync; 0 if it is unknown
+	Journal    error         // damage of the journal, or nil
 }
 
 const (
@@ -88,6 +90,10 @@ func CheckMachine(m *Machine) (findings []Finding) {
 		if stray.Bytes >= 1<<20 {
 			size = fmt.Sprintf("%d MB", stray.Bytes>>20)
 		}
+		if storage.IsDamagedJournal(stray.Path) {
+			findings = append(findings, keptJournal(stray.Path, size))
+			continue
+		}
 		findings = append(findings, Finding{
 			Subject: stray.Path,
 			Problem: "the broker has set this log of " + size + " aside, and never deletes it: it may be the last copy of its records, " +
@@ -110,6 +116,8 @@ func checkDisk(d *Disk, tiered bool) (findings []Finding) {
 	case d.Err != nil:
 		add(Finding{Problem: "the directory cannot be used: " + d.Err.Error(), Mend: "mount " + explain.ShellWord(d.Path)})
 		return findings
+	case d.Journal != nil:
+		add(damagedJournal(d))
 	}
 	const elsewhere = "log.dirs=/var/lib/troupe"
 	switch {

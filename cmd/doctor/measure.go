@@ -30,7 +30,7 @@ func ReadMachine(directories []string, files int, memory int64, limited bool, no
 }
 
 func readDisk(path string, now func() time.Time) Disk {
-	d := Disk{Path: path}
+	d := Disk{Path: path, Journal: storage.InspectJournal(disk.OSFS{}, path).Damage}
 	existing, err := filepath.Abs(path)
 	if err != nil {
 		d.Err = err

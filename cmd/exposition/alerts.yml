@@ -59,6 +59,13 @@ groups:
           summary: Broker {{ $labels.instance }} refuses records, because a disk is full.
           description: Delete records or topics, shorten retention.ms (local.retention.ms of a tiered topic), or move partitions to other brokers.
 
+      - alert: TroupeJournalDamaged
+        expr: troupe_storage_journals_damaged_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Broker {{ $labels.instance }} has started with a damaged journal.
+          description: Check the disk, and see "A journal is damaged" in REPAIRING.md. The alert ends when the broker restarts.
+
       - alert: TroupeConsumerLag
         expr: max by (group, topic) (troupe_group_lag_seconds) > 600
         for: 5m

@@ -18,6 +18,10 @@ func TestAlertsForMirrorsFireOnlyWithTheirFaults(t *testing.T) {
 	testRules(t, "testdata/mirror_alerts.yml")
 }
 
+func TestAlertForJournalFiresUntilRestart(t *testing.T) {
+	testRules(t, "testdata/journal_alerts.yml")
+}
+
 func testRules(t *testing.T, file string) {
 	t.Helper()
 	promtool, err := exec.LookPath("promtool")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/controller"
+	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
 )
@@ -56,6 +57,7 @@ func (n *Node) openDirectories(context.Context) error {
 		return err
 	}
 	var listed []savedDirectory
+	var warnings []string
 	for i, f := range found {
 		if slices.ContainsFunc(n.offline, func(d savedDirectory) bool { return d.Path == f.path }) {
 			continue
@@ -65,11 +67,15 @@ func (n *Node) openDirectories(context.Context) error {
 			return directoryError(n.cfg.Data, i, err)
 		}
 		n.dirs = append(n.dirs, dir)
+		if damage := dir.JournalDamage(); damage != nil {
+			warnings = append(warnings, doctor.JournalWarning(f.path, damage, dir.Strays()))
+		}
 		if i == 0 {
 			listed = listedDirectories(n.opts.FS, dir, found)
 			n.offline = offlineDirectories(found, listed)
 		}
 	}
+	n.journalWarnings.Store(&warnings)
 	for _, d := range n.offline {
 		n.log.Error("log directory is offline: it looks new, although this broker has used it; "+
 			"mount its disk, or see \"troupe cluster replace-directory --help\"",

@@ -137,7 +137,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/node": {
 		"storage/objects", "cmd/config", "cmd/exposition", "cmd/doctor", "wire", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/certs", "wire/sasl", "wire/throttle",
-		"storage", "storage/disk", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
+		"storage", "storage/disk", "storage/journal", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/node"},
 	"cmd/troupe": {

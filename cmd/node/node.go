@@ -121,6 +121,8 @@ type Node struct {
 	exposed     openPorts
 	lacking     atomic.Bool // whether the log has a warning that this broker lacks an authorizer
 
+	journalWarnings atomic.Pointer[[]string] // nil until the directories are open
+
 	clusterTLS     func() *tls.Config // returns the configuration for a connection between brokers; nil without TLS
 	gossipKeys     *keyRing
 	clusterAddress string                  // advertised to other brokers

@@ -71,6 +71,9 @@ func (n *Node) warnOfMissingAuthorizer() {
 // warnings returns what an operator should change, in sentences.
 func (n *Node) warnings() []string {
 	warnings := slices.Concat(n.conflicts.alarms(), n.watched.warnings(), n.exposed.warnings())
+	if damaged := n.journalWarnings.Load(); damaged != nil {
+		warnings = append(warnings, *damaged...)
+	}
 	if n.lacksAuthorizer() {
 		warnings = append(warnings, authorizerWarning+"; "+authorizerRemedy)
 	}

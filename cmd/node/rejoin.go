@@ -12,6 +12,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cmd/config"
+	"github.com/troupe-mq/troupe/storage/journal"
 )
 
 // Kubernetes keeps the volume of a pod when a cluster is scaled down, and gives it to a new pod when the cluster is scaled up.
@@ -110,6 +111,9 @@ func (o Options) emptyDirectory(path string) (err error) {
 		return err
 	}
 	for _, entry := range entries {
+		if entry.Name() == journal.CheckpointFile {
+			continue // it names no ring now, and its lack would count as damage after a crash here
+		}
 		if entry.Name() == metadataLogDir || !entry.IsDir() && brokerFiles.MatchString(entry.Name()) {
 			if err := o.FS.RemoveAll(filepath.Join(path, entry.Name())); err != nil {
 				return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -40,7 +41,8 @@ func newLogDump() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dump PATH...",
 		Short: "Show the content of log files",
-		Long: `Dump shows every batch of segments, and every entry of indexes, snapshots and checkpoints.
+		Long: `Dump shows every batch of segments, and every entry of indexes, snapshots, checkpoints and the journal.
+After a power cut, a batch may be only in the journal. Dump shows it in its segment, with "onlyInJournal: true".
 ` + logPathHelp,
 		Example: `  troupe log dump troupe-data/access-log-0
   troupe log dump troupe-data/access-log-0/00000000000000000000.log --records
@@ -145,6 +147,8 @@ type dumpedJSON struct {
 	Producer *dumpedProducerJSON `json:"producer,omitempty"`
 	Text     string              `json:"text,omitempty"`
 	Damage   string              `json:"damage,omitempty"`
+
+	OnlyInJournal bool `json:"only_in_journal,omitempty"`
 }
 
 type batchJSON struct {
@@ -206,7 +210,7 @@ func dumpJSON(out io.Writer) func(storage.Dumped) error {
 }
 
 func newDumpedJSON(d storage.Dumped) dumpedJSON {
-	shown := dumpedJSON{File: d.File, Position: d.Position, Text: d.Text}
+	shown := dumpedJSON{File: d.File, Position: d.Position, Text: d.Text, OnlyInJournal: d.OnlyInJournal}
 	if d.Damage != nil {
 		shown.Damage = d.Damage.Error()
 	}
@@ -274,6 +278,9 @@ and checkpoints agree with them. It also checks the cluster's metadata log, and 
 prints the file and the offset of each damaged place.
 ` + logPathHelp + `
 
+Verify reports a journal that is damaged, missing or older. It also names the records that are only in the journal, as
+after a power cut (with --json, on stderr). They are no damage.
+
 An unfinished write at the end of a log counts as damage too, although a broker repairs it at the next start. If a
 broker uses the directory, this may just be a write in progress.`,
 		Example: `  troupe log verify troupe-data
@@ -296,9 +303,9 @@ broker uses the directory, this may just be a write in progress.`,
 				found = append(found, newDamageJSON(d))
 			}
 			if asJSON {
-				return nil
+				return printOnlyInJournal(cmd.ErrOrStderr(), path)
 			}
-			return printDamages(cmd.OutOrStdout(), path, &there, damages)
+			return cmp.Or(printOnlyInJournal(cmd.OutOrStdout(), path), printDamages(cmd.OutOrStdout(), path, &there, damages))
 		})
 		if asJSON {
 			if err := writeJSON(cmd.OutOrStdout(), found); err != nil {
@@ -326,6 +333,15 @@ func verifyPath(path, metadata string) (damages []disk.Damage, err error) {
 	}
 	more, err := node.VerifyMetadata(disk.OSFS{}, metadata)
 	return append(damages, more...), err
+}
+
+func printOnlyInJournal(out io.Writer, path string) error {
+	for _, r := range storage.InspectJournal(disk.OSFS{}, path).OnlyInJournal() {
+		if _, err := fmt.Fprintf(out, "%s: offsets %d to %d are only in the journal, until the broker starts\n", r.Segment, r.First, r.Last); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func printDamages(out io.Writer, path string, there *logSummary, damages []disk.Damage) error {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/troupe-mq/troupe/storage"
+	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -171,6 +174,48 @@ func TestLogVerifyReportsMissingMetadata(t *testing.T) {
 		want := log + ": position 0: " + c[1]
 		if got := inProcess(t, "", "log", "verify", dir); got.code != exitFailed || !strings.Contains(got.out, want) {
 			t.Errorf("without %s: exit code = %d, stdout = %q, want a failure with %q", c[0], got.code, got.out, want)
+		}
+	}
+}
+
+// moveToJournal moves the batches of a segment of writtenLog into a journal.
+func moveToJournal(t *testing.T, dir, segment string) {
+	t.Helper()
+	batches, readErr := os.ReadFile(segment)
+	ring, err := journal.Create(disk.OSFS{}, dir, journal.MinBytes, nil)
+	if err = errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	var buffer journal.Buffer
+	checkpoint := journal.Checkpoint{Shape: ring.Shape, Serial: 9}
+	buffer.Saved(checkpoint)
+	buffer.Add(&journal.Entry{Log: "kept-0", End: 3, Batches: batches})
+	err = errors.Join(ring.Write(buffer.Take()), ring.Close(), checkpoint.Save(disk.OSFS{}, dir), os.Truncate(segment, 0),
+		os.Remove(filepath.Join(dir, "recovery-point-offset-checkpoint")), os.Remove(filepath.Join(dir, "kept-0", "partition.metadata")))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLogCommandsNameRecordsThatAreOnlyInJournal(t *testing.T) {
+	dir, segment := writtenLog(t)
+	moveToJournal(t, dir, segment)
+	for want, args := range map[string][]string{
+		segment + ": offsets 0 to 2 are only in the journal": {"log", "verify", dir},
+		"onlyInJournal: true":                                {"log", "dump", segment},
+		`"only_in_journal":true`:                             {"log", "dump", dir, "--json"},
+		"segment: kept-0":                                    {"log", "dump", filepath.Join(dir, journal.RingFile)},
+	} {
+		if got := must(t, "", args...); !strings.Contains(got, want) {
+			t.Errorf("%s =\n%s\nwant %q in it", args, got, want)
+		}
+	}
+	if err := os.Remove(filepath.Join(dir, journal.RingFile)); err != nil {
+		t.Fatal(err)
+	}
+	for _, verb := range []string{"dump", "verify"} {
+		if got := inProcess(t, "", "log", verb, dir); got.code != exitFailed || !strings.Contains(got.out, "journal is missing") {
+			t.Errorf("log %s without the journal: exit code = %d, want 1 and the cause\n%s", verb, got.code, got.out)
 		}
 	}
 }
