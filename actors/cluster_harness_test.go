@@ -34,6 +34,8 @@ type cluster struct {
 	joins map[wire.BrokerID]bool // brokers with a blank metadata log, which copy the log of other brokers at the next start
 	tune  func(*Config)          // changes the configuration of each broker that starts; or nil
 
+	journalBytes int64 // 0 for the default
+
 	id        string                   // id of the cluster; "" for the usual one
 	store     objects.Store            // store of backups at any URL; or nil
 	stores    map[string]objects.Store // exceptions from the field "store", by URL
@@ -123,6 +125,7 @@ func (cl *cluster) beginWithin(ctx context.Context, id wire.BrokerID) (*testBrok
 	logger := clusterLog.With("broker", id)
 	dc := storage.DefaultDirConfig()
 	dc.Now, dc.BootID, dc.ReserveBytes = c.now, boot, 0
+	dc.JournalBytes = cmp.Or(cl.journalBytes, dc.JournalBytes)
 	dir, err := storage.OpenDir(c.disk, "/data", dc, logger)
 	if err != nil {
 		return nil, err

@@ -65,7 +65,7 @@ func TestAcknowledgedRecordsSurviveRandomFaults(t *testing.T) {
 			explainHang(t)
 			synctest.Test(t, func(t *testing.T) {
 				h := &havoc{
-					cluster: startCluster(t, havocBrokers), rng: seeded(seed), name: "orders", replicated: seed%3 == 0,
+					cluster: (&cluster{t: t, journalBytes: 64 << 10}).found(havocBrokers), rng: seeded(seed), name: "orders", replicated: seed%3 == 0,
 					acked: make([]map[wire.Offset]string, havocPartitions),
 				}
 				defer h.end()
@@ -88,6 +88,9 @@ func TestAcknowledgedRecordsSurviveRandomFaults(t *testing.T) {
 				stop()
 				producers.Wait()
 				h.check()
+				if !h.replicated {
+					h.expectJournalsUsed()
+				}
 			})
 		})
 	}

@@ -28,7 +28,7 @@ func authorizing(t *testing.T, disk *crashfs.FS, superUser string) (n *node.Node
 	cfg.Static["authorizer.class.name"] = config.StandardAuthorizer
 	cfg.Static["super.users"] = superUser
 	cfg.Admin = "127.0.0.1:0"
-	log := new(journal)
+	log := new(sharedLog)
 	n, err := node.Start(t.Context(), cfg, node.Options{FS: disk, Logger: slog.New(slog.NewJSONHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -88,7 +88,7 @@ func TestBothProtocolsObeyTheSameACLs(t *testing.T) {
 }
 
 func TestBrokerWithoutAuthorizerLogsChangesByClients(t *testing.T) {
-	log := new(journal)
+	log := new(sharedLog)
 	n, err := node.Start(t.Context(), localConfig("/a"), node.Options{FS: crashfs.New(), Logger: slog.New(slog.NewJSONHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -167,7 +167,7 @@ func TestAdminPortAppliesPasswordsAndPermissionsOfKafkaUsers(t *testing.T) {
 func TestBrokerWarnsIfOnlyOtherBrokersHaveAuthorizer(t *testing.T) {
 	t.Parallel()
 	first := startBroker(t, crashfs.New())
-	log := new(journal)
+	log := new(sharedLog)
 	cfg := joining(first.Ready().Cluster)
 	cfg.Static["authorizer.class.name"] = config.StandardAuthorizer
 	cfg.Static["super.users"] = "User:admin"

@@ -52,7 +52,7 @@ func TestClusterSurvivesInvalidDataOnClusterPort(t *testing.T) {
 	t.Parallel()
 	var brokers []*keyed
 	for range 3 {
-		k := &keyed{disk: crashfs.New(), log: new(journal)}
+		k := &keyed{disk: crashfs.New(), log: new(sharedLog)}
 		opts := options(t, k.disk)
 		opts.Logger = slog.New(slog.NewTextHandler(k.log, nil))
 		var join []string

@@ -59,7 +59,7 @@ func greetOften(t *testing.T, address string, n int) (served int) {
 func TestIdleConnectionsDoNotUseUpFileDescriptors(t *testing.T) {
 	cfg := localConfig(t.TempDir())
 	cfg.Admin = "127.0.0.1:0"
-	var log journal
+	var log sharedLog
 	n, err := node.Start(t.Context(), cfg, node.Options{Files: 256, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func TestNewClusterNeedsNoOpenListener(t *testing.T) {
 	listener, tls := node.NewTLSListener(t)
 	listener.Protocol, listener.SASL = "SASL_SSL", &config.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
 	cfg.Listeners = []config.Listener{listener}
-	disk, log := crashfs.New(), new(journal)
+	disk, log := crashfs.New(), new(sharedLog)
 	opts := node.Options{FS: disk, Logger: slog.New(slog.NewTextHandler(log, nil))}
 	n, err := node.Start(t.Context(), cfg, opts)
 	if err != nil {
@@ -90,7 +90,7 @@ func TestBrokerWarnsThatNoClientCanLogIn(t *testing.T) {
 	cfg := joining()
 	cfg.Listeners[0].Protocol, cfg.Listeners[0].SASL = "SASL_PLAINTEXT", &config.SASL{Mechanisms: []string{"SCRAM-SHA-512"}}
 	cfg.Static["super.users"] = "User:admin"
-	log := new(journal)
+	log := new(sharedLog)
 	n, err := node.Start(t.Context(), cfg, node.Options{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(log, nil))})
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +107,7 @@ func TestOnlyOneOfSeveralBrokersCreatesFirstUser(t *testing.T) {
 	t.Parallel()
 	opts, configs := make([]node.Options, 3), make([]config.Config, 3)
 	var list []string
-	log := new(journal)
+	log := new(sharedLog)
 	for i := range opts {
 		opts[i] = node.Options{FS: crashfs.New(), Logger: slog.New(slog.NewTextHandler(log, nil))}
 		opts[i].Cluster, opts[i].ClusterPackets = bindCluster(t)

@@ -18,19 +18,19 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-// journal keeps the log of a broker. A test can read it while the broker runs.
-type journal struct {
+// sharedLog keeps the log of a broker. A test can read it while the broker runs.
+type sharedLog struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *sharedLog) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.Write(p)
 }
 
-func (j *journal) String() string {
+func (j *sharedLog) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.text.String()
@@ -41,14 +41,14 @@ type keyed struct {
 	*node.Node
 	disk *crashfs.FS
 	file string
-	log  *journal
+	log  *sharedLog
 }
 
 func startKeyed(t *testing.T, k *keyed, join ...string) {
 	t.Helper()
 	cfg := joining(join...)
 	cfg.ClusterKeyFile = k.file
-	k.log = new(journal)
+	k.log = new(sharedLog)
 	opts := options(t, k.disk)
 	opts.Logger = slog.New(slog.NewTextHandler(k.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	var err error

@@ -90,7 +90,7 @@ func newShopFixture(t *testing.T) *shopFixture {
 // run calls do with a stopped shop that has the state of the fixture.
 func (f *shopFixture) run(t *testing.T, do func(*shop)) {
 	t.Helper()
-	inVirtualCluster(t, shopSettings, func(c *virtual.Cluster) {
+	inVirtualCluster(t, withJournal(2<<20), func(c *virtual.Cluster) {
 		time.Sleep(time.Until(f.stopped))
 		for i, b := range c.Brokers {
 			b.Restore(virtual.Data, virtual.Files(f.disks[i]))

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"io/fs"
 	"maps"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
@@ -49,7 +51,7 @@ var fileKinds = slices.Concat(
 	},
 	singleFiles("",
 		".lock", ".probe", "meta.json", "peers.json", "starts.json", "directories.json", "metadata-positions",
-		"boot-checkpoint", "recovery-point-offset-checkpoint",
+		"journal", "journal-checkpoint", ".serial", "boot-checkpoint", "recovery-point-offset-checkpoint",
 		"log-start-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
 	),
 	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
@@ -112,6 +114,11 @@ var fileDamages = []fileDamage{
 	{"halved", eachFile(func(b []byte) []byte { return b[:len(b)/2] })},
 	{"flipped-in-middle", eachFile(func(b []byte) []byte { return flipBit(b, len(b)/2) })},
 	{"flipped-at-end", eachFile(func(b []byte) []byte { return flipBit(b, len(b)-2) })}, // in a checkpoint, the last offset grows
+	{"flipped-in-frame", func(files diskCopy, name string, _ diskHistory) {
+		if name == journal.RingFile {
+			files[name] = flipBit(files[name], 2*journal.BlockBytes)
+		}
+	}},
 	{"older-stopped", func(files diskCopy, name string, h diskHistory) { files.revert(name, h.stopped) }},
 	{"older-running", func(files diskCopy, name string, h diskHistory) { files.revert(name, h.running...) }},
 }
@@ -169,6 +176,12 @@ func (h diskHistory) damaged(t *testing.T, kind fileKind, damage fileDamage) (di
 	return files, !files.equal(h.last)
 }
 
+func (h diskHistory) suffers(t *testing.T, kind fileKind, damage fileDamage) bool {
+	t.Helper()
+	_, changed := h.damaged(t, kind, damage)
+	return changed
+}
+
 // outage says which brokers are stopped while the disk of broker 1 is damaged. Broker 1 always starts first.
 type outage struct {
 	name string
@@ -186,6 +199,26 @@ var outages = []outage{
 	}},
 }
 
+// powerCutOutages leave records that are only in the journal of broker 1.
+var powerCutOutages = []outage{
+	{"power-cut", false, func(c *virtual.Cluster) { cutPowerOf(c, c.Brokers[:1]) }},
+	{"power-cut-of-all", true, func(c *virtual.Cluster) { cutPowerOf(c, c.Brokers) }},
+}
+
+func cutPowerOf(c *virtual.Cluster, brokers []*virtual.Broker) {
+	for _, b := range brokers {
+		b.CutPower(rand.New(rand.NewPCG(1, 0)))
+	}
+	if !needsReplay(brokers[0], virtual.Data) {
+		c.T.Fatal("no record is only in the journal after the power cut, want some")
+	}
+}
+
+// replayedKinds are the kinds of files that the replay of a journal uses.
+var replayedKinds = []string{
+	"journal", "journal-checkpoint", ".serial", "meta.json", "recovery-point-offset-checkpoint", "partition-directory", "partition.metadata", "offsets.log",
+}
+
 // usualRows are the rows that run without the flag -thorough.
 var usualRows = []string{
 	"oldest.log/deleted/others-run",
@@ -194,6 +227,8 @@ var usualRows = []string{
 	"data-directory/older-stopped/others-run",
 	"data-directory/older-running/stopped-last",
 	"data-directory/older-running/others-run",
+	"journal/flipped-in-frame/power-cut-of-all",
+	"journal-checkpoint/older-running/power-cut",
 	"newest.wal/deleted/all-restart",
 	"middle.txnindex/emptied/others-run",
 	"middle.txnindex/halved/others-run",
@@ -208,8 +243,9 @@ func TestOneDamagedDiskNeverOverrulesIntactReplicas(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	base := newShopFixture(t)
-	var sample diskHistory
+	var sample, cut diskHistory
 	base.run(t, func(s *shop) { sample = s.workUntil(outages[0]) })
+	base.run(t, func(s *shop) { cut = s.workUntil(powerCutOutages[0]) })
 	if t.Failed() {
 		return
 	}
@@ -218,10 +254,14 @@ func TestOneDamagedDiskNeverOverrulesIntactReplicas(t *testing.T) {
 	unseen := slices.Clone(usualRows)
 	for _, kind := range fileKinds {
 		for _, damage := range fileDamages {
-			if _, changed := sample.damaged(t, kind, damage); !changed {
-				continue
+			var possible []outage
+			if kind.name != journal.RingFile && sample.suffers(t, kind, damage) { // a clean stop removes the ring
+				possible = outages
 			}
-			for _, o := range outages {
+			if slices.Contains(replayedKinds, kind.name) && cut.suffers(t, kind, damage) {
+				possible = slices.Concat(possible, powerCutOutages)
+			}
+			for _, o := range possible {
 				row := path.Join(kind.name, damage.name, o.name)
 				unseen = slices.DeleteFunc(unseen, func(usual string) bool { return usual == row })
 				if *thorough || slices.Contains(usualRows, row) {
