@@ -261,6 +261,9 @@ func (r *run) stage(ctx context.Context) (StageConfig, error) {
 		return stage, refuseTopics(ctx, stage.Existing.Addresses())
 	}
 	stage.Cluster = testbed.ClusterConfig{Binary: cfg.Binary, Dir: cfg.Dir, Brokers: cfg.Brokers, Environment: cfg.Environment}
+	if cfg.UpgradeFrom == "" { // older versions refuse the setting
+		stage.Cluster.Environment = append([]string{testbed.SmallJournal}, cfg.Environment...)
+	}
 	file := filepath.Join(cfg.Dir, "chaos-token")
 	if r.nemesis.token, err = writeToken(file); err != nil {
 		return stage, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,15 +25,28 @@ type killReport struct {
 	Problems     []string          `json:"problems"`    // the first few violations of each kind in each partition
 }
 
+type killFlags struct {
+	kills, brokers int
+	older          string // binary with which the brokers begin, or ""
+}
+
 func killScenario() scenario {
-	kills := 10
+	f := killFlags{kills: 10, brokers: 1}
 	return scenario{
 		name: "kill", short: "Kill a broker under load, and check that no acknowledged record is lost",
 		long: `An idempotent producer writes 20,000 records per second with acks=all, while the broker is killed with SIGKILL and restarted again and again.
-At the end, the log must have each acknowledged record exactly once, in order, at the acknowledged offset.`,
+At the end, the log must have each acknowledged record exactly once, in order, at the acknowledged offset. Every second kill waits
+until the broker uses its journal.
+
+With --upgrade-from, the brokers first change between a version without the journal and this one, each time after a kill. After finish-upgrade,
+the older version must refuse the directory.`,
 		example: "kill --kills 100",
-		flags:   func(set *pflag.FlagSet) { set.IntVar(&kills, "kills", kills, "number of kills") },
-		run:     func(ctx context.Context, b *bench) (report, error) { return killUnderLoad(ctx, b, kills) },
+		flags: func(set *pflag.FlagSet) {
+			set.IntVar(&f.kills, "kills", f.kills, "number of kills")
+			set.IntVar(&f.brokers, "brokers", f.brokers, "number of brokers, which are killed in turn")
+			set.StringVar(&f.older, "upgrade-from", "", "binary of a version with data format 1, with which the brokers begin")
+		},
+		run: func(ctx context.Context, b *bench) (report, error) { return killUnderLoad(ctx, b, f) },
 	}
 }
 
@@ -61,17 +75,40 @@ const (
 	killPatience = 30 * time.Second // time limit for the first acknowledgements after a restart
 )
 
-func killUnderLoad(ctx context.Context, b *bench, kills int) (*killReport, error) {
-	stage, err := b.openStage(ctx, 1, chaos.LoadConfig{
-		Topic: killTopic, Partitions: 4, Libraries: []chaos.Library{chaos.Kafka{RetryBackoff: 20 * time.Millisecond}}, Rate: killRate, Size: 100,
-	})
+func killUnderLoad(ctx context.Context, b *bench, f killFlags) (*killReport, error) {
+	if f.brokers < 1 {
+		return nil, fmt.Errorf("--brokers is %d, want at least 1", f.brokers)
+	}
+	cluster, err := b.newCluster(ctx, f.brokers)
+	if err != nil {
+		return nil, err
+	}
+	partitions := int32(4)
+	if cluster.First = f.older; f.older == "" {
+		cluster.Environment = []string{testbed.SmallJournal}
+	} else {
+		partitions = 32 // enough appends for a journal of the default size, since the older version refuses the setting
+	}
+	stage, err := chaos.Open(ctx, chaos.StageConfig{Cluster: cluster, Load: chaos.LoadConfig{
+		Topic: killTopic, Partitions: partitions, Libraries: []chaos.Library{chaos.Kafka{RetryBackoff: 20 * time.Millisecond}}, Rate: killRate, Size: 100,
+	}})
 	if err != nil {
 		return nil, err
 	}
 	defer stage.Close()
-	broker := stage.Cluster.Members[0]
+	if f.older != "" {
+		if err := upgradeWithKills(ctx, stage, f.older, cluster.Binary); err != nil {
+			return nil, err
+		}
+	}
 	var startAgain, unanswered []time.Duration
-	for i := range kills {
+	for i := range f.kills {
+		broker := stage.Cluster.Members[i%f.brokers]
+		if i%2 == 1 {
+			if err := awaitJournal(ctx, broker); err != nil {
+				return nil, err
+			}
+		}
 		if err := testbed.Sleep(ctx, time.Duration(50+rand.IntN(450))*time.Millisecond); err != nil {
 			return nil, err
 		}
@@ -95,7 +132,7 @@ func killUnderLoad(ctx context.Context, b *bench, kills int) (*killReport, error
 		return nil, err
 	}
 	r := &killReport{
-		Kills: kills, Consumed: stage.Report.Evidence.Read, StartAgain: measure.NewQuantiles(startAgain), Unanswered: measure.NewQuantiles(unanswered),
+		Kills: f.kills, Consumed: stage.Report.Evidence.Read, StartAgain: measure.NewQuantiles(startAgain), Unanswered: measure.NewQuantiles(unanswered),
 		Problems: problems,
 	}
 	sent, acknowledged, failed := stage.Load.History.Counts()
@@ -104,4 +141,19 @@ func killUnderLoad(ctx context.Context, b *bench, kills int) (*killReport, error
 	}
 	r.Acknowledged = acknowledged
 	return r, nil
+}
+
+// awaitJournal waits until the journal of a broker has made an append durable.
+func awaitJournal(ctx context.Context, broker *testbed.Member) error {
+	ctx, cancel := testbed.Within(ctx, killPatience)
+	defer cancel()
+	for {
+		appends, err := testbed.ReadMetrics(ctx, broker.Admin(), "troupe_storage_journal_appends_total")
+		if err == nil && appends[0] > 0 {
+			return nil
+		}
+		if err = cmp.Or(err, testbed.Sleep(ctx, 50*time.Millisecond)); err != nil {
+			return fmt.Errorf("broker %d does not use its journal: %w", broker.ID(), err)
+		}
+	}
 }

@@ -37,6 +37,9 @@ type ClusterConfig struct {
 	ClientFront func(member int, address string) (string, error)
 }
 
+// SmallJournal is an entry for ClusterConfig.Environment. With it, a light load gets a journal within a second, and fills it often.
+const SmallJournal = "TROUPE_LOG_JOURNAL_BYTES=4194304"
+
 // Host is an environment for one broker, with its own IP address, such as a network namespace.
 type Host struct {
 	Address string   // IP address

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+
+	"github.com/troupe-mq/troupe/bench/chaos"
+	"github.com/troupe-mq/troupe/bench/testbed"
+)
+
+// upgradeWithKills upgrades brokers that run a version without the journal. That version must open the directories of killed brokers
+// before finish-upgrade, and refuse them afterwards.
+func upgradeWithKills(ctx context.Context, stage *chaos.Stage, older, newer string) error {
+	for _, binary := range []string{newer, older, newer} {
+		for _, broker := range stage.Cluster.Members {
+			if err := killAndStart(ctx, stage, broker, binary); err != nil {
+				return fmt.Errorf("start %s before finish-upgrade: %w", binary, err)
+			}
+		}
+	}
+	broker := stage.Cluster.Members[0]
+	if out, err := exec.CommandContext(ctx, newer, "cluster", "finish-upgrade", "--yes", "--bootstrap", broker.Kafka()).CombinedOutput(); err != nil {
+		return fmt.Errorf("finish-upgrade: %w\n%s", err, out)
+	}
+	if err := awaitJournal(ctx, broker); err != nil {
+		return err
+	}
+	switch err := killAndStart(ctx, stage, broker, older); {
+	case err == nil:
+		return errors.New("the older version has opened a directory with a journal")
+	case !strings.Contains(err.Error(), "meta.json: version 2 is not supported"):
+		return fmt.Errorf("the older version does not name the data format: %w", err)
+	}
+	return killAndStart(ctx, stage, broker, newer)
+}
+
+// killAndStart kills a broker, starts it with a binary, and waits until all partitions acknowledge records again.
+func killAndStart(ctx context.Context, stage *chaos.Stage, broker *testbed.Member, binary string) error {
+	broker.Process().Kill()
+	broker.UseBinary(binary)
+	if err := broker.Start(ctx); err != nil {
+		return err
+	}
+	return stage.Load.AwaitAcknowledged(ctx, nil, stage.Now(), killPatience)
+}
