@@ -30,6 +30,7 @@ func (l *Log) Append(batches []byte, epoch wire.LeaderEpoch) (base, next wire.Of
 	if int64(len(batches)) > cfg.SegmentBytes && !cfg.LargeBatches {
 		return 0, 0, wire.Errorf(wire.RecordListTooLarge, "%d bytes do not fit into a segment of %d bytes", len(batches), cfg.SegmentBytes)
 	}
+	l.SetAwaited(true)
 	room, err := l.activeRoom()
 	if err == nil {
 		err = l.readTransactionsBefore(batches)

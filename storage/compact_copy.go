@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"io"
 	"math"
@@ -20,9 +21,6 @@ type output struct {
 	segment *segment
 	next    wire.Offset // end of its offsets, exclusive
 }
-
-// writeBytes is the size of one write to the new file.
-const writeBytes = 1 << 20
 
 // copy creates a new file with the records that stay, and syncs it. The result "changed" is false if the group has only one
 // segment and the new file would equal this segment.
@@ -208,7 +206,7 @@ func (c *compaction) put(o *output, h *record.Header, batch []byte) error {
 	}
 	s.size += int64(len(batch))
 	c.buffer = append(c.buffer, batch...)
-	if len(c.buffer) < writeBytes {
+	if len(c.buffer) < disk.PieceBytes {
 		return nil
 	}
 	return c.flush(o)
@@ -223,7 +221,8 @@ func (c *compaction) flush(o *output) error {
 	if err := c.pace(n); err != nil {
 		return err
 	}
-	_, err := o.file.WriteAt(c.buffer, o.segment.size-n)
+	c.log.dir.GiveWay(context.Background(), n) // only for writes: reads must keep up with the producers
+	err := writePiece(o.file, c.buffer, o.segment.size-n)
 	c.buffer = c.buffer[:0]
 	c.written += n
 	return c.fatal(err)

@@ -39,6 +39,7 @@ type Dir struct {
 	startingInside wire.DiskLock // locked by Log.startInside, before keeper.ticking
 
 	syncTimes syncTimes
+	gate      backgroundGate
 	full      atomic.Bool   // appends are refused until space is free again
 	unchecked atomic.Int64  // bytes appended since the last check of the free space
 	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
@@ -106,6 +107,7 @@ func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, 
 		files:    &fileCache{fsys: watched, limit: cfg.MaxOpenFiles, metrics: cfg.Metrics},
 		stopping: make(chan struct{}), failed: make(chan struct{}), partitions: map[partitionName]*partitionState{}, recentlyClosed: map[partitionName]bool{},
 	}
+	d.gate.turn = make(chan struct{}, 1)
 	d.opener.limit, d.progress = cfg.OpenConcurrency, watched.removed
 	if d.boot = cfg.BootID; d.boot != "" {
 		if m, ok := fsys.(disk.MountFS); ok {

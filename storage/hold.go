@@ -36,6 +36,9 @@ func (l *Log) Hold() *Hold {
 	}
 }
 
+// Dir returns the directory of the log.
+func (h *Hold) Dir() *Dir { return h.log.dir }
+
 // Release ends the hold. Only the first call has an effect.
 func (h *Hold) Release() {
 	if !h.released.Swap(true) {

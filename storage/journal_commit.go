@@ -82,6 +82,9 @@ func (c *committer) commit(frame journal.Frame) {
 	if took >= slowSync/2 { // the many fast frames would hide slow syncs of segments
 		d.NoteSync(took)
 	}
+	if slices.ContainsFunc(c.commits, commit.awaited) {
+		d.noteCommit(took)
+	}
 	c.journal.advanceHead(frame.End())
 	shared := false
 	for _, waiting := range slices.Backward(c.commits) { // newest first, so that each log gets one report

@@ -50,6 +50,7 @@ type Log struct {
 	truncating  atomic.Bool   // a truncation was requested and has not ended
 	swaps       atomic.Uint64 // number of times that compaction replaced segments
 	opened      atomic.Bool   // recovery is over, so other goroutines may use the log
+	awaited     atomic.Bool   // see SetAwaited
 	tracked     atomic.Bool   // the log is in the keeper's list of logs to checkpoint
 
 	// All transactions that end at or above offset transactionsFrom are known in memory; see transactions.go.

@@ -17,6 +17,7 @@ type Metrics struct {
 	OpenFiles       prometheus.Gauge
 	ReserveRefusals prometheus.Counter
 	ScrubbedBytes   prometheus.Counter
+	GaveWaySeconds  prometheus.Counter
 	CompactedBytes  prometheus.Counter
 	KeptBytes       prometheus.Counter
 
@@ -50,6 +51,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		OpenFiles:       gauge("open_files", "Open segment and index files."),
 		ReserveRefusals: counter("reserve_refusals_total", "Appends refused because the disk is full, or has less free space than log.dir.reserve.bytes."),
 		ScrubbedBytes:   counter("scrubbed_bytes_total", "Bytes of segments read and verified in the background."),
+		GaveWaySeconds:  counter("gave_way_seconds_total", "Time for which moves, backups and compaction paused for producers, in all log directories."),
 		CompactedBytes:  counter("compacted_bytes_total", "Bytes of the segments that compaction has read."),
 		KeptBytes:       counter("compaction_kept_bytes_total", "Bytes of the segments that compaction has written."),
 
@@ -61,7 +63,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 	if reg != nil {
 		reg.MustRegister(m.AppendBytes, m.SyncSeconds, m.SyncErrors, m.DirsOffline, m.DirsSlow, m.CorruptBatches,
-			m.OpenFiles, m.ReserveRefusals, m.ScrubbedBytes, m.CompactedBytes, m.KeptBytes,
+			m.OpenFiles, m.ReserveRefusals, m.ScrubbedBytes, m.GaveWaySeconds, m.CompactedBytes, m.KeptBytes,
 			m.Journals, m.JournalsDamaged, m.JournalAppends, m.JournalOverflows, m.JournalSeconds)
 	}
 	return m

@@ -17,10 +17,8 @@ import (
 // segment only grows or is truncated, and compaction creates a new value of type segment. So the version of a .log file does not
 // depend on the modification time, which is too coarse to show each change.
 
-const (
-	movePieceBytes = 256 << 10 // size of one read and write
-	moveSyncBytes  = 16 << 20  // limit of unsynced bytes, so that the copy does not delay the syncs of other logs
-)
+// moveSyncBytes limits the unsynced bytes of a copy in the cache of the disk, and on systems without disk.WriteBacker.
+const moveSyncBytes = 16 << 20
 
 // fileVersion identifies the content of a log's file.
 type fileVersion struct {
@@ -199,7 +197,7 @@ func (m *Move) copyBytes(l *Log, f *sourceFile, target disk.File, position int64
 	}
 	defer func() { _ = source.Close() }()
 	for synced := position; position < f.size; {
-		n := min(f.size-position, movePieceBytes)
+		n := min(f.size-position, disk.PieceBytes)
 		if err := pace(n); err != nil {
 			return err
 		}
@@ -210,7 +208,7 @@ func (m *Move) copyBytes(l *Log, f *sourceFile, target disk.File, position int64
 		if err := disk.ReadFull(source, m.buffer, position); err != nil {
 			return readErrorOf(f, err)
 		}
-		_, err := target.WriteAt(m.buffer, position)
+		err := writePiece(target, m.buffer, position)
 		if position += n; err == nil && position-synced >= moveSyncBytes {
 			synced, err = position, target.Sync()
 		}

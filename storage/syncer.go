@@ -152,6 +152,9 @@ func (s *syncer) round() bool {
 		took := s.dir.cfg.Now().Sub(began)
 		s.dir.metrics.synced(took, err)
 		s.dir.NoteSync(took)
+		if slices.ContainsFunc(s.jobs, syncJob.awaited) {
+			s.dir.noteCommit(took)
+		}
 	}
 	if err != nil {
 		err = s.dir.errOffline()

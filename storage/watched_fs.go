@@ -184,6 +184,15 @@ func (w *watchedFile) Preallocate(from, to, keepFree int64) {
 	}
 }
 
+func (w *watchedFile) WriteBack(end int64) error {
+	below, ok := w.below.(disk.WriteBacker)
+	if !ok {
+		return nil
+	}
+	defer w.running.begin("write", w.name).end()
+	return below.WriteBack(end)
+}
+
 var _ wire.ReadWatcher = (*openFile)(nil)
 
 // WatchRead implements wire.ReadWatcher.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/storage/archive"
+	"github.com/troupe-mq/troupe/storage/objects"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -115,6 +116,7 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 	}
 	ctx, cancel := context.WithCancel(c.backups.ctx)
 	unneeded, pace := maps.Clone(local.holds), c.backups.pacer(ctx)
+	way := c.backups.newYielder(ctx)
 	shared := &downloads{ctx: ctx}
 	sources := make([]archive.Source, len(q.Ranges))
 	for i, r := range q.Ranges {
@@ -127,7 +129,10 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 		if hold.Tier != nil {
 			records = tieredRecords{hold.Hold, c.backups.Tiers.Reader(r.TopicPartition, hold.Tier), shared}
 		}
-		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{records, pace}}
+		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{records, func(bytes int) {
+			pace(bytes)
+			way.read(hold.Dir(), bytes)
+		}}}
 		delete(unneeded, r.TopicPartition)
 	}
 	for _, hold := range unneeded {
@@ -135,7 +140,7 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 	}
 	local.cancel = cancel
 	ref := archive.Ref{Cluster: q.ClusterID, ID: q.Backup}
-	c.backups.Sys.Go(func() { c.upload(ctx, local, ref, sources) })
+	c.backups.Sys.Go(func() { c.upload(objects.WithPace(ctx, way.giveWay), local, ref, sources) })
 	return local
 }
 

@@ -128,7 +128,7 @@ func (m *DirMoves) copyMost(move *dirMove, c *storage.Move, pacer *movePacer) er
 	}
 }
 
-// movePacer limits the rate of a copy. The bytes by which the log grows meanwhile do not count.
+// movePacer limits the rate of a copy, and gives way to the producers of both disks. The bytes by which the log grows meanwhile do not count.
 type movePacer struct {
 	moves *DirMoves
 	move  *dirMove
@@ -149,13 +149,18 @@ func (p *movePacer) pace(bytes int64) error {
 		p.rule.Appended(max(0, size-p.size))
 		p.size = size
 		price, limit := p.rule.Price(bytes), min(p.move.rate.Load(), sys.Image.Load().DirMoveRate())
-		if price == 0 || limit == metadata.Unthrottled {
+		if price == 0 {
 			p.rule.Sent(bytes)
 			return nil
 		}
-		rate := float64(limit) * float64(int64(1)<<max(0, p.round-throttledRounds))
+		doublings := max(0, p.round-throttledRounds)
+		rate := float64(limit) * float64(int64(1)<<doublings)
 		granted := max(1, int64(min(float64(price), rate*moveLook.Seconds())))
-		sys.Pause(p.move.ctx, time.Duration(float64(granted)/rate*float64(time.Second)))
+		if limit != metadata.Unthrottled {
+			sys.Pause(p.move.ctx, time.Duration(float64(granted)/rate*float64(time.Second)))
+		}
+		p.log.Dir().GiveWay(p.move.ctx, granted>>doublings)
+		p.move.to.GiveWay(p.move.ctx, granted>>doublings)
 		p.rule.Granted(granted)
 	}
 }

@@ -19,6 +19,7 @@
 //	transactions.go               how transactions begin and end in a partition
 //	shares.go, share_*.go         share groups that read a partition; dead_letters.go copies records that they cannot process
 //	isr_proposals.go, throttle.go what all leaders of a broker share: proposals to the controller, and the rate for new replicas
+//	give_way.go                   how a move between brokers gives way to producers
 //	recorded.go                   records the calls of the rules, for a replay after a panic
 //	mutants*.go                   deliberate bugs, which only special builds have
 //	topic.go, topic_*.go          supervises the replicas of one topic, and reports damaged logs

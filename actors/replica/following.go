@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -66,6 +67,7 @@ func epochOf(role any) wire.LeaderEpoch {
 // leader epoch than msg, or leads in the same epoch.
 func (r *replicaActor) onBecomeFollower(msg *becomeFollower) {
 	r.clearLoss(msg.leadership.ISR)
+	r.intake.yields = slices.Contains(msg.yielding, r.sys.Self)
 	epoch := msg.leadership.LeaderEpoch
 	switch {
 	case epoch < r.epoch, epoch == r.epoch && r.leader != nil:
@@ -188,6 +190,7 @@ func (r *replicaActor) onAppend(ctx actor.Context, m *wire.Append) {
 func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, written bool) {
 	r.writing = m.Batches
 	defer func() { r.writing = nil }()
+	r.log.SetAwaited(m.PrevOffset >= m.HighWatermark)
 	_, err := r.log.AppendReplicated(m.Batches)
 	if err != nil {
 		r.metrics.refuse(wire.Code(err))
@@ -201,6 +204,7 @@ func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, w
 		return effects, false
 	}
 	r.accountWritten()
+	r.giveWay(m)
 	return r.follower.Written(m, end, r.log.LastEpoch()), true
 }
 
@@ -246,8 +250,14 @@ func (r *replicaActor) performFollower(effects replica.FollowerEffects) {
 		r.followStart()
 	}
 	r.publishCommitted()
-	if effects.Reply != nil && r.upstream != nil {
-		_ = r.sys.Remotes.Post(r.upstream, r.self.Id, effects.Reply) // if the reply is lost, the leader asks again when the link is up
+	if effects.Reply != nil && !r.intake.holdsBack(effects.Reply) {
+		r.replyToLeader(effects.Reply)
+	}
+}
+
+func (r *replicaActor) replyToLeader(m wire.PeerMessage) {
+	if r.upstream != nil {
+		_ = r.sys.Remotes.Post(r.upstream, r.self.Id, m) // if the reply is lost, the leader asks again when the link is up
 	}
 }
 

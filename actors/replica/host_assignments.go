@@ -23,7 +23,7 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 			Incarnations: make([]wire.Incarnation, len(state.Replicas)), Eligible: make([]bool, len(state.Replicas)),
 			TooSlow: make([]bool, len(state.Replicas)),
 		},
-		replicas: make([]*actor.PID, len(state.Replicas)), throttles: h.throttles.of(image, part.TP, state),
+		replicas: make([]*actor.PID, len(state.Replicas)), throttles: h.throttles.of(image, part.TP, state), yielding: yieldingReplicas(state),
 	}
 	a.log.Salvage = len(state.Replicas) > 1
 	a.condition = image.ReplicaCondition(part.TP.Topic, part.TP.Partition, h.Sys.Self)

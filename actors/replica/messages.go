@@ -22,6 +22,7 @@ type becomeLeader struct {
 	leadership replica.Leadership
 	replicas   []*actor.PID                  // in the order of leadership.Replicas; nil for this replica, and for replicas on unregistered brokers
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
+	yielding   []wire.BrokerID               // see yieldingReplicas
 	tier       *tier.Head                    // nil unless the partition is tiered
 	mirror     *mirror.Topic                 // nil unless the topic is or was mirrored
 }
@@ -31,6 +32,7 @@ type becomeFollower struct {
 	leadership replica.Leadership
 	leader     wire.BrokerID
 	pid        *actor.PID
+	yielding   []wire.BrokerID // see yieldingReplicas
 	// unconfirmed is true if the epoch comes from a message of the leader, and the metadata image does not have this epoch yet.
 	unconfirmed bool
 }

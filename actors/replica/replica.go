@@ -52,6 +52,7 @@ type replicaActor struct {
 	leader   *recordedLeader // nil unless leading
 	follower *recordedFollower
 	streams  streams           // while leading
+	intake   intake            // while following
 	proposed *replica.Proposal // last proposed ISR, while leading
 	upstream *actor.PID        // the leader's replica actor, if the replica follows and knows it
 	mirror   *mirror.Topic     // while leading a topic that is or was mirrored
@@ -143,6 +144,8 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		r.onConfigure(msg)
 	case *proofEnded:
 		r.onProofEnded(ctx, msg)
+	case *heldAck:
+		r.releaseAck(msg)
 	case *expireProducers:
 		r.onExpireProducers(msg)
 	case *wire.Append: // not lost: the leader will ask where this log ends, and send the batches again
@@ -267,6 +270,7 @@ func (r *replicaActor) leave(next wire.LeaderHint) {
 	}
 	r.partition.withdraw()
 	r.follower, r.upstream = nil, nil
+	r.releaseAck(r.intake.held) // sends nothing without a leader
 }
 
 func (r *replicaActor) onConfigure(msg *configure) {

@@ -39,9 +39,12 @@ type stream struct {
 	announceAt time.Time // when to send an Append without batches; zero after each Append
 
 	throttles []*throttle  // limits for this follower while it is not in sync
-	pace      replica.Pace // has an effect only with throttles
+	pace      replica.Pace // has an effect only with throttles, or while the copy gives way
 	piece     int64        // size in bytes of the piece that waits for the throttles, or 0
 	grant     *grant       // pending request to the throttles, or nil
+
+	yields      bool        // the copy gives way to producers: see give_way.go
+	grantedFrom wire.Offset // first offset of the piece of the last grant
 }
 
 type sentAppend struct {
@@ -81,6 +84,7 @@ func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 			next.stopWaiting()
 			next.throttles, next.pace = limits, replica.Pace{}
 		}
+		next.yields = slices.Contains(msg.yielding, id)
 		if s.all = append(s.all, next); !slices.Contains(before, next) {
 			begun = append(begun, next)
 		}
@@ -187,7 +191,8 @@ func (r *replicaActor) streamAll() {
 // catchUp reads the next piece of the log for a follower that is behind. It does nothing while the link is full, or while
 // streamWindow bytes or more wait for the follower's acknowledgement.
 func (r *replicaActor) catchUp(s *stream) {
-	throttled := len(s.throttles) > 0 && r.leader.MayThrottle(s.broker)
+	yields := s.yields && r.leader.MayThrottle(s.broker) && r.log.Dir().HasProducers()
+	throttled := yields || len(s.throttles) > 0 && r.leader.MayThrottle(s.broker)
 	if !throttled {
 		s.stopWaiting()
 	}
@@ -196,18 +201,28 @@ func (r *replicaActor) catchUp(s *stream) {
 		return
 	}
 	if price := s.pace.Price(s.piece); price > 0 {
-		r.requestGrant(s, price)
+		if !yields {
+			r.requestGrant(s, price)
+		} else if !r.awaitsGranted(s) {
+			r.requestGrant(s, s.piece) // the whole piece, since each grant costs a round trip
+		}
 		return
 	}
 	s.reading = true
 	read := &catchUpRead{generation: r.generation, epoch: r.epoch, stream: s, from: from}
+	maxBytes := catchUpBytes
+	if s.piece > 0 {
+		maxBytes = int(s.piece) // a larger piece would need another grant
+	} else if yields {
+		maxBytes = storage.PieceBytes
+	}
 	log, end, pace, self, sys := r.log, r.log.EndOffset(), s.pace, r.self, r.sys
 	sys.Background(func() {
 		if throttled {
-			read.measure(log, end, pace)
+			read.measure(log, end, maxBytes, pace)
 		}
 		if read.err == nil && read.withheld == 0 {
-			read.buffer, read.next, read.lastEpoch, read.err = log.ReadBuffer(from, end, catchUpBytes)
+			read.buffer, read.next, read.lastEpoch, read.err = log.ReadBuffer(from, end, maxBytes)
 		}
 		sys.Send(self, read)
 	})
@@ -215,9 +230,9 @@ func (r *replicaActor) catchUp(s *stream) {
 
 // measure withholds the piece, which ends at the offset end or earlier, if the throttles must grant bytes for it. So a piece
 // needs no memory while it waits.
-func (m *catchUpRead) measure(log *storage.Log, end wire.Offset, pace replica.Pace) {
+func (m *catchUpRead) measure(log *storage.Log, end wire.Offset, maxBytes int, pace replica.Pace) {
 	var records wire.Records
-	if records, m.err = log.Read(m.from, end, catchUpBytes, true); m.err != nil || records.Length == 0 {
+	if records, m.err = log.Read(m.from, end, maxBytes, true); m.err != nil || records.Length == 0 {
 		return
 	}
 	if size := int64(records.Length); pace.Price(size) > 0 {

@@ -121,9 +121,13 @@ func (r *replicaActor) requestGrant(s *stream, bytes int64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.grant = &grant{stream: s, bytes: bytes, cancel: cancel}
 	request, limits, self, sys := s.grant, s.throttles, r.self, r.sys
+	yields, dir := s.yields, r.log.Dir()
 	sys.Go(func() {
 		defer cancel()
-		if acquire(ctx, sys, limits, bytes) && !sys.IsEnding() {
+		if yields {
+			dir.GiveWay(ctx, bytes)
+		}
+		if acquire(ctx, sys, limits, bytes) && ctx.Err() == nil && !sys.IsEnding() {
 			sys.Send(self, request)
 		}
 	})
@@ -132,6 +136,7 @@ func (r *replicaActor) requestGrant(s *stream, bytes int64) {
 func (r *replicaActor) onGrant(msg *grant) {
 	if s := msg.stream; s.grant == msg { // otherwise the request was cancelled
 		s.grant = nil
+		_, s.grantedFrom = r.leader.Unacknowledged(s.broker)
 		s.pace.Granted(msg.bytes)
 		r.catchUp(s)
 	}

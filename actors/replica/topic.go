@@ -75,6 +75,7 @@ type assignment struct {
 	leads      bool                          // this broker's replica must lead
 	replicas   []*actor.PID                  // parallel to leadership.Replicas; nil for this broker and for unregistered brokers
 	throttles  map[wire.BrokerID][]*throttle // limits for the followers that are throttled
+	yielding   []wire.BrokerID               // see yieldingReplicas
 	log        storage.LogConfig
 	tier       *tier.Head                // nil unless the partition is tiered
 	mirror     *mirror.Topic             // nil unless the topic is or was mirrored
@@ -197,11 +198,13 @@ func (t *topicActor) giveRole(ctx actor.Context, s *slot) {
 	case s.pid == nil:
 	case !a.leads:
 		a.partition.depose(wire.LeaderHint{Broker: a.leader, LeaderEpoch: a.leadership.LeaderEpoch})
-		ctx.Send(s.pid, &becomeFollower{leadership: a.leadership, leader: a.leader, pid: a.leaderPID()})
+		ctx.Send(s.pid, &becomeFollower{leadership: a.leadership, leader: a.leader, pid: a.leaderPID(), yielding: a.yielding})
 	case a.awaitsTier():
 	case a.leadership.LeaderEpoch > s.earlierEpoch:
 		s.leadEpoch = max(s.leadEpoch, a.leadership.LeaderEpoch)
-		ctx.Send(s.pid, &becomeLeader{leadership: a.leadership, replicas: a.replicas, throttles: a.throttles, tier: a.tier, mirror: a.mirror})
+		ctx.Send(s.pid, &becomeLeader{
+			leadership: a.leadership, replicas: a.replicas, throttles: a.throttles, yielding: a.yielding, tier: a.tier, mirror: a.mirror,
+		})
 	}
 }
 

@@ -1,5 +1,7 @@
 package replica
 
+import "github.com/troupe-mq/troupe/wire"
+
 // Pace decides how many bytes a leader must get from its throttles before it sends a piece of its log to a throttled follower.
 //
 // A throttle limits the copy, not new records: for each byte that producers append, the leader may send one byte without
@@ -34,4 +36,23 @@ func (p *Pace) Interrupted() {
 		p.credit = 0
 	}
 	p.interrupted = true
+}
+
+// Intake is a Pace on the side of the follower. A follower does not know the size of the leader's new records, but the high
+// watermark shows their number. So an Intake counts offsets. The zero value is ready for the first Append.
+type Intake struct {
+	offsets   Pace
+	watermark wire.Offset // highest high watermark so far; 0 before the first Append
+}
+
+// Price returns how many bytes of an Append count as a copy. The parameter "end" is the end of its batches, exclusive.
+func (in *Intake) Price(m *wire.Append, end wire.Offset) (bytes int64) {
+	if in.watermark > 0 {
+		in.offsets.Appended(int64(max(0, m.HighWatermark-in.watermark)))
+	}
+	in.watermark = max(in.watermark, m.HighWatermark)
+	written := int64(end - m.PrevOffset)
+	share := float64(in.offsets.Price(written)) / float64(written)
+	in.offsets.Sent(written)
+	return int64(share * float64(len(m.Batches)))
 }

@@ -1,6 +1,10 @@
 package replica
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 func TestThrottledFollowerGainsOnLogEndByRate(t *testing.T) {
 	const size, piece, rate = 20_000_000, 100_000, 500_000
@@ -46,4 +50,17 @@ func TestPaceCountsRecordsThatAbsentFollowerHasMissed(t *testing.T) {
 	expect("after two probes in a row", 1000)
 	p.Sent(5000) // to a follower that is joining the ISR
 	expect("after a piece that was not throttled", 1000)
+}
+
+func TestIntakeCountsOnlyBytesThatGainOnHighWatermark(t *testing.T) {
+	var in Intake
+	for i, step := range []struct {
+		watermark wire.Offset
+		want      int64
+	}{{500, 1000}, {500, 1000}, {505, 500}, {530, 0}, {520, 0}, {530, 500}} {
+		m := &wire.Append{PrevOffset: wire.Offset(10 * i), HighWatermark: step.watermark, Batches: make([]byte, 1000)}
+		if got := in.Price(m, m.PrevOffset+10); got != step.want {
+			t.Errorf("price of Append %d, with 10 records in 1000 bytes = %d, want %d", i, got, step.want)
+		}
+	}
 }

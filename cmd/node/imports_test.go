@@ -58,7 +58,7 @@ var mayImport = map[string][]string{
 	"storage/wal":                     {"wire", "storage/disk"},
 	"storage/crashfs":                 {"storage/disk"},
 	"storage/faultfs":                 {"storage/disk"},
-	"storage/objects":                 {"wire"},
+	"storage/objects":                 {"wire", "storage/disk"},
 	"storage/objects/objectstest":     {"storage/objects"},
 	"storage/archive":                 {"wire", "wire/record", "storage", "storage/chunks", "storage/objects", "storage/remote", "cluster/tier"},
 	"storage/remote":                  {"wire", "wire/record", "storage/chunks", "storage/objects", "cluster/tier"},
@@ -104,7 +104,7 @@ var mayImport = map[string][]string{
 	"actors/coordinator": {"wire", "wire/record", "storage", "cluster/metadata", "cluster/recording", "actors/planted", "actors/system", "actors/replica"},
 	"actors/group":       {"wire", "cluster/recording", "cluster/group", "cluster/metadata", "cluster/settings", "actors/planted", "actors/system", "actors/replica", "actors/coordinator"},
 	"actors/backup": {
-		"wire/amount", "wire/record", "storage/remote", "cluster/tier", "actors/tier", "cluster/twin", "actors/twin",
+		"wire/amount", "wire/record", "storage/remote", "cluster/replica", "cluster/tier", "actors/tier", "cluster/twin", "actors/twin",
 		"wire", "storage", "storage/archive", "storage/objects", "cluster/backup", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/mirror": {

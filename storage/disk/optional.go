@@ -40,3 +40,13 @@ type Preallocator interface {
 	// free on the volume. It reports no error, because a later write to these positions does not depend on it.
 	Preallocate(from, to, keepFree int64)
 }
+
+// WriteBacker is a File that can pass its content to the disk before a sync.
+type WriteBacker interface {
+	// WriteBack begins to write the file up to its end, and waits until little is left. It makes nothing durable. An error counts
+	// like that of a sync.
+	WriteBack(end int64) error
+}
+
+// PieceBytes is the size of one write of background work. It is small, because the sync of a log may wait behind it.
+const PieceBytes = 256 << 10

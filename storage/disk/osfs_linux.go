@@ -28,6 +28,24 @@ func (f *osFile) Preallocate(from, to, keepFree int64) {
 	}
 }
 
+// maxUnwrittenBytes limits what one file has in the queue of the disk, where the fsync of a log would wait behind it.
+const maxUnwrittenBytes = 2 << 20
+
+// WriteBack begins to write a file to the disk up to its end, and waits for all but the last maxUnwrittenBytes.
+func WriteBack(file *os.File, end int64) error {
+	err := unix.SyncFileRange(int(file.Fd()), 0, end, unix.SYNC_FILE_RANGE_WRITE)
+	if err == nil && end > maxUnwrittenBytes {
+		err = unix.SyncFileRange(int(file.Fd()), 0, end-maxUnwrittenBytes, unix.SYNC_FILE_RANGE_WAIT_BEFORE)
+	}
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) {
+		return nil // some sandboxes lack the call
+	}
+	return os.NewSyscallError("sync_file_range", err) // the kernel reports a failed write once, so fsync would succeed
+}
+
+// WriteBack implements WriteBacker.
+func (f *osFile) WriteBack(end int64) error { return WriteBack(f.File, end) }
+
 func lockFile(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) }
 
 func volumeSpace(name string) (total, free int64, err error) {

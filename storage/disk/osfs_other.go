@@ -12,6 +12,9 @@ import (
 
 func syncData(f *os.File) error { return f.Sync() }
 
+// WriteBack does nothing on this system.
+func WriteBack(*os.File, int64) error { return nil }
+
 func volumeSpace(string) (total, free int64, err error) { return math.MaxInt64, math.MaxInt64, nil }
 
 func diskOf(string) (device uint64, size, free int64, err error) {

@@ -18,6 +18,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 const (
@@ -28,8 +30,7 @@ const (
 	// The group may read, so that an operator can verify backups. The umask decides whether it may write.
 	fileMode, folderMode = 0o660, 0o770
 
-	writeBytes = 1 << 20
-	readBytes  = 256 << 10
+	readBytes = 256 << 10
 
 	maxAbandonedCalls = 32  // for each root; each of these calls keeps a thread, and perhaps the content of an object
 	maxRenames        = 100 // attempts of one put, while deletions remove its empty folders
@@ -92,15 +93,15 @@ func (d directory) removeLeftovers(newFile *os.File) {
 
 func writeDurably(ctx context.Context, file *os.File, content []byte) error {
 	var position int64
-	for piece := range slices.Chunk(content, writeBytes) {
-		if ctx.Err() != nil {
+	for piece := range slices.Chunk(content, disk.PieceBytes) {
+		if awaitPace(ctx, len(piece)); ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if _, err := file.Write(piece); err != nil {
 			return err
 		}
 		position += int64(len(piece))
-		if err := writeBack(file, position); err != nil {
+		if err := disk.WriteBack(file, position); err != nil {
 			return err
 		}
 		noteProgress(ctx)
