@@ -55,7 +55,7 @@ var plantedBugs = []plantedBug{
 	// The tail.
 	{
 		"the tail moves before the segments are synced", "CrashAtAnyStep/^trim", brokenPromise,
-		neverTrue("journal_trim.go", "if !t.settleAll()"),
+		neverTrue("journal_trim.go", "if !t.settleAll("),
 	},
 	{
 		"the tail moves after a failed sync", "FailureOfAnyCall/^trim", brokenPromise,
@@ -158,7 +158,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		"the journal ends before the segments are synced", "CrashAtAnyStep/without_a_free_byte", brokenPromise,
-		neverTrue("journal_trim.go", "|| !t.settleAll()"),
+		neverTrue("journal_trim.go", "|| !t.settleAll("),
 	},
 	{
 		"the ring goes while the checkpoint names it", "CrashAtAnyStep/clean_stop", brokenPromise,

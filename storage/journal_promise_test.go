@@ -95,7 +95,7 @@ func (w *world) verify() {
 		held, err := d.HeldLogs()
 		w.must(err)
 		for _, h := range held {
-			if h.Moved {
+			if h.Moved && !h.Ref.ID.IsZero() { // without its id, the old log is half removed
 				w.must(h.Revive())
 			}
 		}

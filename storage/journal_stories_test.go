@@ -74,8 +74,8 @@ var stories = []story{
 		w.journaled("c b")
 		w.trim()
 		w.journaled("a b c a")
-		w.truncate("a", 5)
-		w.journaled("b c")
+		w.truncate("b", 4)
+		w.journaled("a c")
 	}},
 
 	// Records that go away.
@@ -196,6 +196,21 @@ var stories = []story{
 		w.small("b c")
 		w.release()
 		w.journaled("a")
+	}},
+	{"everything at once", smallestRing, func(w *world) {
+		w.journaled("a")
+		w.hurry(func() {
+			w.small("a b c a b c")
+			w.large("b")
+			w.expire("c")
+			w.small("a b c a b c")
+			w.truncate("a", 3)
+			w.roll("b")
+			w.small("a b c a b c")
+		})
+		for name, l := range w.logs {
+			w.expect(l.promised() == l.EndOffset(), "log %s is reported as synced up to %d, want %d", name, l.promised(), l.EndOffset())
+		}
 	}},
 
 	// The beginning and the end of a journal.

@@ -56,6 +56,7 @@ type world struct {
 	logs    map[string]*promisedLog
 	entries readableCounter // appends that the journal has made durable
 	appends int             // makes each value unique
+	hurried bool            // see hurry
 	doubt   bool            // the journal is damaged, so each log must be short
 	err     error           // why the story has ended early
 }
@@ -110,7 +111,20 @@ func (w *world) expectRing(want bool) {
 }
 
 // rest lets the background work go on until it is done or blocked. That takes longer than the pause between two frames.
-func (w *world) rest() { time.Sleep(3 * time.Millisecond) }
+func (w *world) rest() {
+	if w.hurried {
+		runtime.Gosched()
+		return
+	}
+	time.Sleep(3 * time.Millisecond)
+}
+
+// hurry runs actions without rests, so that they race with the background work.
+func (w *world) hurry(actions func()) {
+	w.hurried = true
+	defer func() { w.hurried = false; w.rest() }()
+	actions()
+}
 
 // tick lets the keeper and the trimmer work once.
 func (w *world) tick() { time.Sleep(w.cfg.CheckpointInterval); w.rest() }
@@ -248,7 +262,8 @@ func (w *world) append(names string, valueBytes int) {
 		w.must(err)
 		l.batches[offset] = batch
 		w.rest()
-		w.expect(l.promised() > offset || w.gates != nil || !l.cfg.Fsync, "record %d of log %s was not reported as synced", offset, name)
+		mayWait := w.gates != nil || w.hurried || !l.cfg.Fsync
+		w.expect(l.promised() > offset || mayWait, "record %d of log %s was not reported as synced", offset, name)
 		l.promise(storage.Synced{Generation: l.Generation(), UpTo: l.FlushedOffset()})
 	}
 }
