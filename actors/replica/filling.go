@@ -66,12 +66,16 @@ func (f *Filling) snapshot() []wire.ProducerBatch {
 	return append([]wire.ProducerBatch{}, f.producers.Snapshot()...)
 }
 
+// onSynced replaces the waiting report, but keeps its error. The syncer and the journal call it concurrently.
 func (f *Filling) onSynced(s storage.Synced) {
-	select {
-	case <-f.synced:
-	default:
+	for {
+		select {
+		case f.synced <- s:
+			return
+		case waiting := <-f.synced:
+			s.Err = cmp.Or(s.Err, waiting.Err)
+		}
 	}
-	f.synced <- s // only the syncer sends
 }
 
 // End returns the log end offset.
