@@ -183,7 +183,7 @@ func (l *Leader) StartMoved(start wire.Offset) (effects Effects) {
 // records before it may be committed, CheckDelete returns OFFSET_NOT_AVAILABLE. Kafka: returns OFFSET_OUT_OF_RANGE.
 func (l *Leader) CheckDelete(offset wire.Offset) (wire.Offset, error) {
 	if offset == wire.NoOffset {
-		return l.highWatermark, nil
+		offset = max(l.highWatermark, l.epochStart) // the last leader may have acknowledged all records of earlier epochs
 	}
 	if offset > l.highWatermark && offset <= l.epochStart {
 		return 0, wire.OffsetNotAvailable

@@ -120,7 +120,9 @@ func TestLeaderDeletesRecordsUpToHighWatermarkOnly(t *testing.T) {
 
 func TestNewLeaderDeletesNoRecordsBeforeItKnowsThatTheyAreCommitted(t *testing.T) {
 	l, _ := NewLeader(three(1, 2), LogState{End: 10, Flushed: 10, HighWatermark: 4}, t0)
-	for offset, want := range map[wire.Offset]error{4: nil, 5: wire.OffsetNotAvailable, 10: wire.OffsetNotAvailable, 11: wire.OffsetOutOfRange} {
+	for offset, want := range map[wire.Offset]error{
+		4: nil, 5: wire.OffsetNotAvailable, 10: wire.OffsetNotAvailable, 11: wire.OffsetOutOfRange, wire.NoOffset: wire.OffsetNotAvailable,
+	} {
 		if _, err := l.CheckDelete(offset); !errors.Is(err, want) {
 			t.Errorf("DeleteRecords request for offset %d: error = %v, want %v", offset, err, want)
 		}
