@@ -26,6 +26,9 @@ type sharedJournal struct {
 	added   chan struct{} // wakes the committer
 	wake    chan struct{} // wakes the trimmer
 	settled chan struct{} // tells the trimmer that more entries are settled
+	// ending is the number of the lowering that ends the journal of an earlier process, if OpenDir had no room for that. It stands for a
+	// mark of every log.
+	ending uint64
 
 	mu        sync.Mutex // locked after Dir.mu and Log.mu
 	accepting bool       // the ring takes entries
@@ -101,7 +104,7 @@ func (j *sharedJournal) mark(name string) (lowering uint64) {
 	defer j.mu.Unlock()
 	e := j.logs[name]
 	if e == nil {
-		return 0
+		return j.ending
 	}
 	if e.mark < e.settled {
 		e.mark, e.lowering = e.settled, j.dir.noteLowering(dueJournal)
@@ -118,6 +121,9 @@ func (j *sharedJournal) writeCheckpoint() (err error) {
 	}
 	if err == nil {
 		err = c.Save(d.fsys, d.path)
+	}
+	if err == nil && !d.isLoweringSaved(j.ending) {
+		d.removeRing()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

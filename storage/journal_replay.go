@@ -30,6 +30,7 @@ func (d *Dir) replayJournal() error {
 	if r.Damage != nil {
 		return d.salvageJournal(r)
 	}
+	replayed := false
 	err = d.withSpare(r.Checkpoint.Shape, func() error {
 		// A kill may have come before the checkpoint was durable, or the deletion of a log whose entries the replay skips.
 		if err := d.fsys.SyncDir(d.path); err != nil || !r.Checkpoint.Exists() {
@@ -38,8 +39,14 @@ func (d *Dir) replayJournal() error {
 		if err := d.replayEntries(r); err != nil {
 			return err
 		}
+		replayed = true
 		return d.journal.writeCheckpoint()
 	})
+	if replayed && disk.IsFull(err) { // the broker must start, so that retention and deletions can make room
+		d.journal.ending = d.noteLowering(dueJournal)
+		d.becomeFull()
+		return r.Close()
+	}
 	if err = errors.Join(err, r.Close()); err == nil {
 		d.removeRing()
 	}

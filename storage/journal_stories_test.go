@@ -28,6 +28,14 @@ func smallestRing(w *world) {
 	w.startWithJournal()
 }
 
+// spareTaken kills the process on a full disk, on which another program has used up the freed spare of the ring.
+func spareTaken(w *world) {
+	liveEntries(w)
+	w.kill()
+	w.must(journal.FreeSpare(w.disk, "data", journal.Shape{Bytes: w.cfg.JournalBytes}))
+	w.faults.SetFree(0)
+}
+
 var stories = []story{
 	// Appends.
 	{"small and large appends", liveEntries, func(w *world) {
@@ -154,6 +162,18 @@ var stories = []story{
 		w.expectEntries(2, w.release)
 		w.journaled("a")
 	}},
+	{"deletion and return after a failed write", liveEntries, func(w *world) {
+		w.hold("*.log")
+		w.large("b") // the syncer gets to the failed write only after the return
+		w.faults.SetFree(0)
+		w.expect(w.play(func(w *world) { w.large("a") }) != nil, "append on a full disk succeeded")
+		w.faults.SetFree(1 << 30)
+		w.delete("a")
+		w.tick()
+		w.recreate("a")
+		w.large("a")
+		w.release()
+	}},
 	{"close and reopen", liveEntries, func(w *world) {
 		w.must(w.logs["b"].Close())
 		w.open("a")
@@ -259,6 +279,20 @@ var stories = []story{
 	{"replay on a full disk", func(w *world) { liveEntries(w); w.powerCut(); w.faults.SetFree(0) }, func(w *world) {
 		w.start()
 		w.expectRing(false)
+	}},
+	{"start without the spare", spareTaken, func(w *world) {
+		w.start()
+		w.tick()
+		w.expectRing(true)
+		w.faults.SetFree(1 << 30)
+		w.tick()
+		w.expectRing(false)
+		w.small("a")
+	}},
+	{"truncation after a start without the spare", spareTaken, func(w *world) {
+		w.start()
+		w.faults.SetFree(1 << 30)
+		w.truncate("a", 2)
 	}},
 	{"journal turned off after a crash", func(w *world) { liveEntries(w); w.powerCut(); w.cfg.JournalBytes = 0 }, func(w *world) {
 		w.start()

@@ -352,6 +352,10 @@ func (l *Log) truncateFailedWrite() {
 	size := s.size
 	l.mu.RUnlock()
 	f, err := l.openSegment(s)
+	if l.abandoned.Load() { // the file may belong to a new log of the same name
+		f.Release()
+		return
+	}
 	if err == nil {
 		if err = f.Truncate(size); err == nil {
 			err = f.Sync()
