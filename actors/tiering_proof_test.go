@@ -460,3 +460,37 @@ func TestEmptyStoreDoesNotEndDeletionOfTopic(t *testing.T) {
 		b.awaitObjects(0, 0)
 	})
 }
+
+// unmounting is a share that is replaced by an empty directory just before it gets records.
+type unmounting struct {
+	objects.Store
+	at *mountPoint
+}
+
+func (u unmounting) Put(ctx context.Context, key string, content []byte) error {
+	if !strings.HasSuffix(key, ".data") {
+		return u.Store.Put(ctx, key, content)
+	}
+	u.at.mount(objectstest.NewMemory())
+	return u.at.Put(ctx, key, content)
+}
+
+func TestUploadThatEndsInWrongStoreDoesNotReplaceHistory(t *testing.T) {
+	withTierBed(t, 1, onlyFirst, func(t *testing.T, b *tierBed) {
+		b.kill(1)
+		m := b.startWith(1, b.bucket)
+		b.writeToTier(5)
+		before := b.head()
+		m.mount(unmounting{b.bucket, m})
+		b.write(5)
+		time.Sleep(time.Minute)
+		if head := b.head(); head != before {
+			t.Fatalf("head with the wrong store = %+v, want %+v", head, before)
+		}
+		m.mount(b.bucket)
+		b.offload()
+		if got := len(b.readAll()); got != 10 {
+			t.Errorf("partition has %d batches, want 10", got)
+		}
+	})
+}

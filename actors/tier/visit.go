@@ -262,10 +262,12 @@ func (v *visit) survey() error {
 func (v *visit) listIdentified() (tier.Found, error) {
 	unknown := v.t.identify(v.ctx) // before and after the listing, since a share can come or go at any time
 	found, err := v.list(0)
-	if err != nil || slices.ContainsFunc(found.Objects, func(n tier.Name) bool { return n.Kind == tier.KindManifest }) {
+	if err != nil || slices.Contains(found.Objects, v.head.Manifest) {
 		return found, err
 	}
-	if !v.head.Empty() && !v.head.Doubted {
+	// Other manifests prove nothing: an upload may have begun in the right store, and ended in a wrong one.
+	others := slices.ContainsFunc(found.Objects, func(n tier.Name) bool { return n.Kind == tier.KindManifest })
+	if !others && !v.head.Empty() && !v.head.Doubted {
 		return found, nil // the next step reports the missing manifest
 	}
 	return found, cmp.Or(unknown, v.t.identify(v.ctx))
