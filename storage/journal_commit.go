@@ -91,7 +91,7 @@ func (c *committer) commit(frame journal.Frame) {
 		waiting.apply()
 		shared = shared || waiting.log != c.commits[0].log
 	}
-	time.Sleep(c.pace.after(shared) - max(took, 0))
+	time.Sleep(c.pace.after(shared) - max(took, 0)) //nolint:forbidigo // unlike Dir.sleep, it allocates no timer
 }
 
 func (c *committer) write(frame journal.Frame) error {

@@ -23,7 +23,7 @@ func (d *Dir) replayJournal() error {
 	if err != nil {
 		return fmt.Errorf("%w (if the file stays unreadable, move it away: the replicas then count as incomplete)", err)
 	}
-	d.journal.next.Serial = r.Checkpoint.Serial
+	d.journal.next.Serial = r.Serial
 	if !r.HasRing() && r.Damage == nil {
 		return nil
 	}

@@ -43,8 +43,8 @@ func (t *trimmer) run() {
 
 func (t *trimmer) step() error {
 	d, j := t.dir, t.journal
-	if d.Err() != nil || !j.allowed.Load() {
-		return nil
+	if err := d.Err(); err != nil || !j.allowed.Load() {
+		return err
 	}
 	j.mu.Lock()
 	accepting, head, used, wanted := j.accepting, j.next.Head, j.buffer.Used(), j.demand.wantsRing(d.cfg.JournalBytes)
@@ -118,7 +118,7 @@ func (t *trimmer) end() error {
 	j.setAccepting(false)
 	<-t.committer.done
 	if d.Err() != nil || !t.settleAll(0) {
-		return nil
+		return d.Err()
 	}
 	err := d.withSpare(t.committer.ring.Shape, func() error {
 		return t.save(func(c *journal.Checkpoint) { c.Shape, c.Tail, c.Head = journal.Shape{}, j.buffer.End(), j.buffer.End() })

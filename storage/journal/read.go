@@ -14,6 +14,7 @@ import (
 // Reader reads the journal that a process has left behind. It changes no file. The files of a running broker can appear damaged.
 type Reader struct {
 	Checkpoint Checkpoint // zero if it is missing or damaged
+	Serial     uint64     // highest known serial number, which the next checkpoint must exceed
 	// Damage says why durable entries may be lost, or is nil. A torn last frame is no damage.
 	Damage error
 
@@ -40,7 +41,7 @@ func Open(fsys disk.FS, dir string, required bool) (*Reader, error) {
 		return nil, err
 	}
 	checkpoint, valid := parseCheckpoint(content)
-	r := &Reader{Checkpoint: checkpoint, file: file}
+	r := &Reader{Checkpoint: checkpoint, Serial: max(checkpoint.Serial, witnessed), file: file}
 	switch {
 	case missing && (required || r.HasRing()):
 		r.Damage = errors.New("the file " + CheckpointFile + " is missing")

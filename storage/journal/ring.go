@@ -13,8 +13,10 @@ import (
 const (
 	// RingFile is the name of the ring in a log directory.
 	RingFile = "journal"
-	// MinBytes and MaxBytes limit the size of a ring.
-	MinBytes, MaxBytes = 4 * BlockBytes, 4 << 30
+	// MinBytes is the size of the smallest ring.
+	MinBytes = 4 * BlockBytes
+	// MaxBytes is the size of the largest ring.
+	MaxBytes = 4 << 30
 
 	ringMagic       = "TRJ1"
 	ringHeaderBytes = 24
