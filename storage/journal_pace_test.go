@@ -34,3 +34,13 @@ func TestPausesOfTrimEndBeforeRingIsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestRareAppendsDoNotKeepRingYoung(t *testing.T) {
+	l, later := lap{began: testNow}, testNow.Add(time.Hour)
+	if got := l.age(999, 1000, later); got != time.Hour {
+		t.Errorf("age of an unfinished lap = %v, want 1h", got)
+	}
+	if got := l.age(1000, 1000, later); got != 0 {
+		t.Errorf("age after a whole lap = %v, want 0", got)
+	}
+}

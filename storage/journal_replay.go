@@ -59,10 +59,12 @@ func (d *Dir) salvageJournal(r *journal.Reader) error {
 	d.journalDamage = r.Damage
 	d.metrics.JournalsDamaged.Inc()
 	d.log.Error("journal is damaged; the replicas in the directory may lack their newest records", "dir", d.path, "err", r.Damage)
-	err := d.markAllShort()
-	if err == nil {
-		err = d.replayEntries(r)
-	}
+	err := d.withSpare(r.Checkpoint.Shape, func() error {
+		if err := d.markAllShort(); err != nil {
+			return err
+		}
+		return d.replayEntries(r)
+	})
 	if err = errors.Join(err, r.Close()); err == nil && r.HasRing() {
 		err = d.renameDurably(journal.RingFile, uniqueName(journal.RingFile, damagedSuffix))
 	}

@@ -47,6 +47,20 @@ func (p *pace) after(shared bool) time.Duration {
 	return frameInterval
 }
 
+// lap is the beginning of the head's present way around the ring.
+type lap struct {
+	from  journal.Position
+	began time.Time
+}
+
+// age returns how long the present lap has taken. It begins a new lap if the head has completed one.
+func (l *lap) age(head journal.Position, ringBytes int64, now time.Time) time.Duration {
+	if int64(head-l.from) >= ringBytes {
+		*l = lap{head, now}
+	}
+	return now.Sub(l.began)
+}
+
 // trimPause returns the pause after each few logs of a trim. It spreads their writes over a third of the time since the last trim began.
 // So under a steady load, the trim ends well before the ring is full.
 func trimPause(logs int, since time.Duration) time.Duration {

@@ -13,8 +13,8 @@ const (
 	// trimAfter is the time between two trims of a ring that is less than half full. Linux would write the segments after 30 s, and
 	// all at once.
 	trimAfter = 20 * time.Second
-	// unusedAfter is the time without entries after which a ring is removed, because it may have the bytes of deleted records.
-	unusedAfter = time.Hour
+	// longestLap is the time after which a ring is removed unless it was overwritten, because it may have the bytes of deleted records.
+	longestLap = time.Hour
 )
 
 // trimmer creates the ring of a directory, frees room in it, and removes it. Each step is durable before the next:
@@ -27,6 +27,7 @@ type trimmer struct {
 	journal   *sharedJournal
 	committer *committer // nil: the directory has no ring
 	trimmed   time.Time  // when the ring was created, or the last trim began
+	lap       lap
 }
 
 // run is the trimmer's goroutine. The keeper wakes it after each tick, and the committer when the ring is half full.
@@ -55,8 +56,9 @@ func (t *trimmer) step() error {
 		if err := t.upgradeFormat(); err != nil || !wanted {
 			return err
 		}
+		t.lap = lap{head, d.cfg.Now()}
 		return t.begin()
-	case !accepting || !d.Writable() || used == 0 && since >= unusedAfter:
+	case !accepting || !d.Writable() || t.lap.age(head, d.cfg.JournalBytes, d.cfg.Now()) >= longestLap:
 		return t.end()
 	case used >= d.cfg.JournalBytes/2 || used > 0 && since >= trimAfter:
 		return t.trim(head, since)

@@ -335,12 +335,13 @@ func (s *streams) arm(r *replicaActor, announce bool) {
 	if !announce {
 		return
 	}
-	now := r.sys.Now()
+	// A new coordinator loads its partition only when it knows that the whole log is committed.
+	now, urgent := r.sys.Now(), r.partitions.ReadFromRack || wire.IsInternalTopic(r.partition.Topic)
 	for _, st := range s.all {
 		if !r.leader.Announce(st.broker) {
 			continue
 		}
-		at := now.Add(r.leader.AnnounceDelay(st.broker, r.partitions.ReadFromRack))
+		at := now.Add(r.leader.AnnounceDelay(st.broker, urgent))
 		if st.announceAt.IsZero() || at.Before(st.announceAt) {
 			st.announceAt = at
 		}

@@ -55,13 +55,13 @@ const (
 )
 
 // AnnounceDelay returns how long an announcement to a broker may wait for the next batch, whose Append makes the announcement
-// needless. The parameter "serves" is true if consumers may read from this follower.
+// needless. The parameter "urgent" is true if consumers or a coordinator may need the high watermark on this follower.
 //
 // Most followers need the high watermark only when they become the leader, and then the ISR confirms it within one round trip.
-func (l *Leader) AnnounceDelay(b wire.BrokerID, serves bool) time.Duration {
+func (l *Leader) AnnounceDelay(b wire.BrokerID, urgent bool) time.Duration {
 	f := l.find(b)
 	switch {
-	case serves:
+	case urgent:
 	case f.sentStart < l.start: // records were deleted, or the follower waits for its first Append before it acknowledges anything
 	case len(l.leadership.ISR) <= l.leadership.MinISR: // without this leader, the ISR is too small to advance the high watermark
 	default:
