@@ -62,15 +62,19 @@ func (l *Log) unsavedEpochs() (added, changed bool) {
 	return l.epochs.unsaved.added, l.epochs.unsaved.changed
 }
 
-// saveEpochs durably writes the epoch file if the epochs have changed.
-func (l *Log) saveEpochs() error {
+// saveEpochs durably writes the epoch file if the epochs have changed. The file also confirms the log start, so saveEpochs calls
+// before to save what this start needs.
+func (l *Log) saveEpochs(before func() error) error {
 	l.mu.Lock()
 	content, changes := l.epochs.beginSave()
 	l.mu.Unlock()
 	if content == nil {
 		return nil
 	}
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochFile), content, disk.Durably)
+	err := before()
+	if err == nil {
+		err = writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochFile), content, disk.Durably)
+	}
 	if err == nil {
 		err = l.saveEpochSum(content)
 	}

@@ -82,6 +82,19 @@ func (k *keeper) snapshot(l *Log, offset wire.Offset, producers []wire.ProducerB
 	k.mu.Unlock()
 }
 
+// takeSnapshots removes the requests for snapshots of one log, and returns them.
+func (k *keeper) takeSnapshots(l *Log) (jobs []snapshotJob) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.snapshots = slices.DeleteFunc(k.snapshots, func(job snapshotJob) bool {
+		if job.log == l {
+			jobs = append(jobs, job)
+		}
+		return job.log == l
+	})
+	return jobs
+}
+
 // reindex requests that the index files of a segment are written again.
 func (k *keeper) reindex(l *Log, s *segment) {
 	k.mu.Lock()
@@ -227,6 +240,10 @@ func (d *Dir) syncBefore(removals []removal) (unsynced map[string]bool) {
 func (l *Log) writeSnapshot(offset wire.Offset, producers []wire.ProducerBatch) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
+	return l.writeSnapshotLocked(offset, producers)
+}
+
+func (l *Log) writeSnapshotLocked(offset wire.Offset, producers []wire.ProducerBatch) error {
 	if err := l.saveTransactions(); errors.Is(err, errUnsaved) {
 		l.dir.log.Warn("producer snapshot skipped", "topic", l.ref.Topic, "partition", l.ref.Partition, "offset", offset, "err", err)
 		return nil

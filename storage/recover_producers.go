@@ -58,11 +58,15 @@ func (l *Log) snapshotForReplay() (wire.Offset, []wire.ProducerBatch, error) {
 	return l.newestSnapshot(committed)
 }
 
-// newestSnapshot returns the newest valid snapshot that is not above upTo. If there is none, it returns the log start
+// newestSnapshot returns the newest valid snapshot that is not above upTo. If there is none, it returns the first offset to replay,
 // and nil. newestSnapshot also removes unreadable snapshots.
 func (l *Log) newestSnapshot(upTo wire.Offset) (wire.Offset, []wire.ProducerBatch, error) {
 	for {
 		offset, ok := l.snapshotBelow(upTo)
+		if !ok && l.config.Load().Tiered { // the batches below the local start are not deleted, and a producer may still repeat them
+			first, _, _, _ := l.segmentAt(0)
+			return first.base, nil, nil
+		}
 		if !ok {
 			return l.StartOffset(), nil, nil
 		}

@@ -94,7 +94,7 @@ func (l *Log) saveForRecovery() error {
 	if err := l.saveAllButEpochs(); err != nil {
 		return err
 	}
-	return l.saveEpochs()
+	return l.saveEpochs(l.writeRequestedSnapshots)
 }
 
 // saveAllButEpochs is the first part of saveForRecovery. The caller holds l.saving.

@@ -112,7 +112,7 @@ func (l *Log) RetentionEnd(now time.Time, highWatermark wire.Offset) (end wire.O
 }
 
 // ProducersAt is like RecoverProducers, for the state at an offset. Any goroutine may call it at any time. Without
-// a snapshot, load gets nil, and the replay begins at the log start.
+// a snapshot, load gets nil, and the replay begins with the first segment.
 func (l *Log) ProducersAt(offset wire.Offset, load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) error {
 	generation := l.Generation()
 	first, _, _, _ := l.segmentAt(0)
@@ -136,6 +136,20 @@ func (l *Log) keepProducers(dropped []*segment) {
 	if len(dropped) > 0 && l.opened.Load() && l.lacksFirstSnapshot() {
 		l.snapshotProducers(l.EndOffset())
 	}
+}
+
+// writeRequestedSnapshots writes the snapshots of a tiered log that wait for the next tick. Once the log start is durable, a recovery
+// cannot read the producers from the segments before it. The caller holds l.saving.
+func (l *Log) writeRequestedSnapshots() error {
+	if !l.config.Load().Tiered {
+		return nil
+	}
+	for _, job := range l.dir.keeper.takeSnapshots(l) {
+		if err := l.writeSnapshotLocked(job.offset, job.producers); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (l *Log) lacksFirstSnapshot() bool {

@@ -167,7 +167,7 @@ func (t *truncation) removeFiles() error {
 		err = l.removeFiles(logs)
 	}
 	if err == nil {
-		err = l.saveEpochs() // without batches, recovery could not notice that the old epochs are invalid
+		err = l.saveEpochs(func() error { return nil }) // without batches, recovery could not notice that the old epochs are invalid
 	}
 	if err == nil {
 		err = t.installProducers()

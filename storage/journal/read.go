@@ -25,7 +25,7 @@ type Reader struct {
 }
 
 // An older checkpoint may lack marks, so no entry may be replayed.
-var errOlderCheckpoint = errors.New("the file " + CheckpointFile + " is older than the journal")
+var errOlderCheckpoint = errors.New("the file " + CheckpointFile + " is older than other files of the directory")
 
 // Open checks the journal of a log directory. If required is set, the directory must have a checkpoint. An error means that a file
 // cannot be read; for damage, see Reader.Damage.
