@@ -67,7 +67,7 @@ func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartit
 		logger.Error("only replica may lack records that it had confirmed: its files are missing, damaged or older; " +
 			"it serves what it has, and may use offsets again")
 		warning := fmt.Sprintf("the only replica of %s/%d may lack records that it had confirmed, and serves what it has: "+
-			"the broker's log names all such replicas; this warning ends when the broker restarts", topic, tp.Partition)
+			"there may be more such replicas, which the broker's log names; this warning ends when the broker restarts", topic, tp.Partition)
 		h.LossWarning.CompareAndSwap(nil, &warning)
 		return
 	}

@@ -23,7 +23,7 @@ func JournalWarning(dir string, damage error, strays []wire.Stray) string {
 			kept = ", and keep the files journal.*.damaged if records are missing"
 		}
 	}
-	return fmt.Sprintf("%s%s was damaged at the start (%v), so its replicas copy their newest records from other brokers: "+
+	return fmt.Sprintf("%s%s was damaged at the start (%v), so its replicas may have lost their newest records: "+
 		"check the disk%s; this warning ends when the broker restarts", journalPrefix, dir, damage, kept)
 }
 
