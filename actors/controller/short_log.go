@@ -249,6 +249,7 @@ func (c *controller) onPositions(ctx actor.Context, msg *wire.RaftStep) {
 	}
 	switch msg.Purpose {
 	case wire.RaftAskPosition:
+		c.snapshotLost(msg.Position.RaftID) // a raft node that has just started may have missed it
 		c.tell(msg.Sender, wire.RaftDeliver, nil)
 	case wire.RaftAskCopy:
 		c.sendCopy(msg.Sender)
