@@ -33,7 +33,11 @@ func (s *scenario) hangFile(b *virtual.Broker) (mend func()) {
 func (s *scenario) endOfHang(b *virtual.Broker, gate *faultfs.Gate) (mend func()) {
 	return func() {
 		if s.oneIn(4) {
-			defer s.takeDown(b)()
+			reset := s.takeDown
+			if b.Node() == nil {
+				reset = s.kill // a start that waits for its disk ignores SIGTERM
+			}
+			defer reset(b)()
 		}
 		gate.Release()
 	}
