@@ -213,7 +213,11 @@ func (v *visit) fill() (tier.Upload, *object) {
 	u, data := tier.Upload{Name: v.head.NextName(v.epoch, uint64(v.w.Random.Uint32()))}, new(object)
 	from, due := v.mutateRange(v.head.End, v.replica.due(v.head.End, v.stable))
 	c := &v.replica.log.cache
-	for rest := between(c.batches, from, due); len(rest) > 0 && len(u.Chunks) < 4; {
+	rest := between(c.batches, from, due)
+	if n := len(rest); n > 0 && rest[n-1].next() > due {
+		rest = rest[:n-1] // a read of the real log has no record at or above its limit
+	}
+	for len(rest) > 0 && len(u.Chunks) < 4 {
 		batches := rest[:min(len(rest), 1+v.w.Random.IntN(8))]
 		e := tier.Entry{Object: u.Name, From: from, Bytes: sizeOf(batches), Position: uint32(len(u.Chunks))}
 		for _, b := range batches {
