@@ -52,7 +52,7 @@ type yielder struct {
 	// A store that is a directory may be on the disk of the logs. So its writes give way instead of the reads: otherwise a whole
 	// object would reach the disk at once.
 	atWrites bool
-	dir      atomic.Pointer[storage.Dir] // directory of the last read
+	dir      atomic.Pointer[storage.Dir] // directory of the last read; nil before the first one
 
 	mu      sync.Mutex
 	pace    replica.Pace
@@ -72,7 +72,7 @@ func (y *yielder) read(dir *storage.Dir, bytes int) {
 
 // giveWay waits until some bytes that were read may be copied. Several puts call it concurrently.
 func (y *yielder) giveWay(bytes int) {
-	if dir := y.dir.Load(); dir.HasProducers() {
+	if dir := y.dir.Load(); dir != nil && dir.HasProducers() {
 		dir.GiveWay(y.ctx, y.price(int64(bytes)))
 	}
 }
