@@ -27,18 +27,24 @@ const (
 // registeredName is the file name of a schema from a registry, which names only references.
 const registeredName = "(schema)"
 
+// builtInURL is in the requests to the built-in registry, which has no address.
+const builtInURL = "http://built-in.invalid"
+
 // RegistryConfig says how to reach a registry.
 type RegistryConfig struct {
 	URL            string        // one URL, or several of the same registry with commas between them; may contain a login
 	User, Password string        // login; takes precedence over a login in the URL
 	TLS            *tls.Config   // nil for the authorities of the system
 	Timeout        time.Duration // for one request; 5 s if zero
+
+	// Transport replaces the network, and with it TLS. With a Transport, an empty URL means the built-in registry.
+	Transport http.RoundTripper
 }
 
 // Registry reads schemas from a registry with Confluent's API. It is safe for concurrent use.
 type Registry struct {
 	client  *sr.Client
-	address string // for errors; has no login
+	name    string // for errors; has no login
 	timeout time.Duration
 	*cache
 }
@@ -48,6 +54,9 @@ var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
 
 // NewRegistry validates the configuration. It sends no request.
 func NewRegistry(config RegistryConfig) (*Registry, error) {
+	if config.URL == "" && config.Transport != nil {
+		config.URL = builtInURL
+	}
 	urls := strings.Split(nextURL.ReplaceAllString(strings.TrimSpace(config.URL), "\n$1"), "\n")
 	for i, text := range urls {
 		u, err := parseURL(text, config.TLS != nil)
@@ -59,11 +68,16 @@ func NewRegistry(config RegistryConfig) (*Registry, error) {
 		u.User = nil
 		urls[i] = strings.TrimRight(u.String(), "/")
 	}
-	r := &Registry{address: strings.Join(urls, ","), timeout: cmp.Or(config.Timeout, defaultTimeout)}
+	r := &Registry{name: "the schema registry at " + strings.Join(urls, ","), timeout: cmp.Or(config.Timeout, defaultTimeout)}
+	if config.URL == builtInURL {
+		r.name = "the built-in schema registry"
+	}
 	r.cache = newCache(r.load)
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config.TLS, IdleConnTimeout: time.Minute}
+	if config.Transport == nil {
+		config.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config.TLS, IdleConnTimeout: time.Minute}
+	}
 	options := []sr.ClientOpt{sr.URLs(urls...), sr.UserAgent("troupe"), sr.HTTPClient(&http.Client{
-		Transport:     boundedTransport{transport},
+		Transport:     boundedTransport{config.Transport},
 		Timeout:       r.timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	})}
@@ -132,7 +146,7 @@ func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *S
 	}
 	id := ID{Number: int32(latest.ID), GUID: latest.GUID}
 	if id.Number <= 0 || int(id.Number) != latest.ID {
-		return nil, ID{}, fmt.Errorf("subject %q: the answer of %s has no valid schema id", subject, r.address)
+		return nil, ID{}, fmt.Errorf("subject %q: the answer of %s has no valid schema id", subject, r.name)
 	}
 	s, _, err := r.resolve(ctx, latest)
 	if err == nil {
@@ -173,7 +187,7 @@ func (r *Registry) load(id ID) (result loaded) {
 // resolve fetches the references of a schema, and returns the compiled schema with the size of all texts.
 func (r *Registry) resolve(ctx context.Context, root sr.SubjectSchema) (*Schema, int, error) {
 	if root.Schema.Schema == "" {
-		return nil, 0, fmt.Errorf("the answer of %s has no schema", r.address)
+		return nil, 0, fmt.Errorf("the answer of %s has no schema", r.name)
 	}
 	// Old records can need a version that was soft-deleted.
 	files, err := r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{registeredName, root.Schema.Schema}}, root, nil)
@@ -223,13 +237,13 @@ type outageError struct{ error }
 // explain words the error of a request. It never quotes the body of an answer, which may not come from a registry.
 func (r *Registry) explain(err error) error {
 	describe := func(format string, args ...any) error {
-		return fmt.Errorf("the schema registry at %s %s", r.address, fmt.Sprintf(format, args...))
+		return fmt.Errorf("%s %s", r.name, fmt.Sprintf(format, args...))
 	}
 	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
 		status := fmt.Sprintf("HTTP %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
 		switch code := answer.StatusCode; {
 		case code == http.StatusNotFound:
-			return fmt.Errorf("not found in the schema registry at %s", r.address)
+			return fmt.Errorf("not found in %s", r.name)
 		case code == http.StatusUnauthorized:
 			return outageError{describe("needs a valid user and password (%s)", status)}
 		case code == http.StatusForbidden: // the user may have access to other schemas

@@ -258,3 +258,23 @@ func TestReferenceIsInContextOfItsSubject(t *testing.T) {
 	}
 	wantJSON(t, s, []byte{2}, `{"f":{"y":1}}`)
 }
+
+// handlerTransport calls a handler without a network.
+type handlerTransport struct{ http.Handler }
+
+func (h handlerTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	recorder := httptest.NewRecorder()
+	h.ServeHTTP(recorder, request)
+	return recorder.Result(), nil
+}
+
+func TestRegistryWithTransportNeedsNoURL(t *testing.T) {
+	fake := schematest.New(t)
+	id := fake.Add("s", typeAvro, avscPoint)
+	r := connect(t, RegistryConfig{Transport: handlerTransport{fake.Handler()}})
+	if _, err := r.ByID(t.Context(), ID{Number: id}); err != nil {
+		t.Fatal(err)
+	}
+	_, err := r.ByID(t.Context(), ID{Number: id + 1})
+	wantError(t, "an unknown id", err, "not found in the built-in schema registry")
+}
