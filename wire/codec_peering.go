@@ -166,6 +166,7 @@ var peerKindNames = map[Kind]string{
 	KindForward: "forward", KindForwarded: "forwarded",
 	KindGossipKeyStep: "gossip_key_step", KindBrokerReport: "broker_report", KindKillActor: "kill_actor",
 	KindBrowse: "browse", KindReplicaState: "replica_state", KindProbeStore: "probe_store", KindTrend: "trend", KindRelay: "relay",
+	KindReadSchemas: "read_schemas", KindChangeSchemas: "change_schemas",
 	KindReadShareState: "read_share_state", KindWriteShareState: "write_share_state",
 	KindInitializeShareState: "initialize_share_state", KindDeleteShareState: "delete_share_state", KindSummarizeShareState: "summarize_share_state",
 	KindShareFigures: "share_figures", KindAwaitImage: "await_image", KindSizeReport: "size_report", KindMoveLog: "move_log",

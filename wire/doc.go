@@ -27,6 +27,7 @@
 //	share groups   groups_share.go: members and offsets; share.go: the state of records; share_fetch.go,
 //	               share_reader.go: fetching and acknowledging records; share_progress.go: lag
 //	transactions   transactions.go: requests to the coordinator of a transactional id
+//	schemas        schemas.go: requests to the built-in schema registry
 //	reports        report.go: traffic, disks, topics and groups; disk_growth.go, disk_advice.go: when a disk is full,
 //	               and how to repair it; explain.go: why a partition has a problem, or a group is behind; browse.go:
 //	               records that the console shows; events.go: failures, elections and rebalances; figures.go: the

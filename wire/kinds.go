@@ -98,6 +98,8 @@ const (
 
 	KindResumeDeletions Kind = 137
 	KindEndHolds        Kind = 138
+
+	KindSchemaRegistry Kind = 139
 )
 
 // BetweenBrokers reports whether the kind is in the range that only brokers use.

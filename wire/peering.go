@@ -74,6 +74,9 @@ const (
 
 	KindTrend Kind = 110 // only within a Forward
 	KindRelay Kind = 111 // only within a Forward
+
+	KindReadSchemas   Kind = 112 // only within a Forward
+	KindChangeSchemas Kind = 113 // only within a Forward
 )
 
 // Probe is the request with which a leader asks a follower for the offsets of its log. If the receiving replica has a lower leader
