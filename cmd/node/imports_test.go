@@ -48,6 +48,7 @@ var mayImport = map[string][]string{
 	"wire/peer":              {"wire"},
 	"wire/certs":             {"wire"},
 	"wire/schema":            {"wire/record"},
+	"wire/schema/definition": {"wire/schema"},
 	"wire/schema/schematest": {},
 	"wire/jsonl":             {"wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},

@@ -16,7 +16,9 @@ import (
 // standardImports resolves only google/protobuf/*.proto, from descriptors inside the program.
 var standardImports = protocompile.WithStandardImports(protocompile.CompositeResolver{})
 
-var errLongNames = errors.New("the schema is nested too deeply, or its names are too long")
+// ErrLongNames is the refusal of a Protobuf schema whose qualified names exceed the limit.
+var ErrLongNames = fmt.Errorf("the schema is nested too deeply, or its names are too long: "+
+	"a qualified name may have %d bytes, and each level counts as %d", maxNameBytes, levelBytes)
 
 // levelBytes is what a level of nesting adds to the length of a name, so that maxNameBytes also bounds the depth.
 const levelBytes = 16
@@ -32,8 +34,8 @@ func compileProtobuf(files []File) (*protoMessage, error) {
 			return standard, nil
 		}
 		file, found := findFile(files[1:], name)
-		if text, ok := builtInProtos[name]; ok && !strings.HasSuffix(file.Name, name) {
-			return protocompile.SearchResult{Source: strings.NewReader(`syntax = "proto3"; ` + text)}, nil
+		if text, ok := BuiltInProto(name); ok && !strings.HasSuffix(file.Name, name) {
+			return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
 		}
 		if !found {
 			return protocompile.SearchResult{}, errNoReference(name)
@@ -60,17 +62,27 @@ func compileProtobuf(files []File) (*protoMessage, error) {
 
 // protoSource accepts the text of a .proto file, or its descriptor in base64, as some serializers register it.
 func protoSource(name, text string) (protocompile.SearchResult, error) {
-	var descriptor descriptorpb.FileDescriptorProto
-	data, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) != nil {
+	descriptor, err := decodeDescriptor(name, text)
+	if descriptor == nil {
 		return parseProtoText(name, text)
 	}
-	descriptor.Name, descriptor.Service = &name, nil
-	return protocompile.SearchResult{Proto: &descriptor}, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
+	descriptor.Service = nil
+	return protocompile.SearchResult{Proto: descriptor}, err
 }
 
-// jsonName returns the name that a field has in JSON by default: order_id becomes orderId.
-func jsonName(field string) string {
+// decodeDescriptor returns nil if the text is no descriptor in base64.
+func decodeDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	var descriptor descriptorpb.FileDescriptorProto
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err == nil && (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) == nil {
+		descriptor.Name = &name
+		return &descriptor, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
+	}
+	return nil, nil
+}
+
+// JSONName returns the name that a field has in JSON by default: order_id becomes orderId.
+func JSONName(field string) string {
 	words := strings.Split(field, "_")
 	for i, word := range words {
 		if i > 0 && word != "" {
@@ -84,12 +96,12 @@ func jsonName(field string) string {
 // the compiler needs.
 func prepareMessages(messages []*descriptorpb.DescriptorProto, length int) error {
 	if length > maxNameBytes {
-		return errLongNames
+		return ErrLongNames
 	}
 	for _, message := range messages {
 		for _, field := range message.Field {
 			if field.JsonName == nil {
-				field.JsonName = new(jsonName(field.GetName()))
+				field.JsonName = new(JSONName(field.GetName()))
 			}
 		}
 		if err := prepareMessages(message.NestedType, length+levelBytes+len(message.GetName())); err != nil {

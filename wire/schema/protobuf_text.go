@@ -16,15 +16,7 @@ import (
 // parseProtoText parses a .proto file, and accepts two things that registries hold although protoc refuses them: options
 // that nothing declares, and maps that are spelled out as a message with the option map_entry.
 func parseProtoText(name, text string) (protocompile.SearchResult, error) {
-	if err := checkProtoText(text); err != nil {
-		return protocompile.SearchResult{}, err
-	}
-	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(name, strings.NewReader(text), handler)
-	if err != nil {
-		return protocompile.SearchResult{}, err
-	}
-	parsed, err := parser.ResultFromAST(tree, false, handler) // protoSet.addFile validates the result
+	parsed, err := parseProtoSyntax(name, text) // protoSet.addFile validates the result
 	if err != nil {
 		return protocompile.SearchResult{}, err
 	}
@@ -44,6 +36,19 @@ func parseProtoText(name, text string) (protocompile.SearchResult, error) {
 		return nil
 	})
 	return result, err
+}
+
+// parseProtoSyntax checks only the limits and the grammar.
+func parseProtoSyntax(name, text string) (parser.Result, error) {
+	if err := checkProtoText(text); err != nil {
+		return nil, err
+	}
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	if err != nil {
+		return nil, err
+	}
+	return parser.ResultFromAST(tree, false, handler)
 }
 
 func declaresMapEntry(option *descriptorpb.UninterpretedOption) bool {
@@ -114,7 +119,7 @@ func checkProtoText(text string) error {
 			length++
 		}
 		if length > maxNameBytes {
-			return errLongNames
+			return ErrLongNames
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@
 //	registry*.go   requests to the registry, and the cache of their results
 //	avro*.go, protobuf*.go, jsonschema.go   the three types
 //	fields.go      Protobuf without a schema
+//	source.go      what package definition shares with the decoders
 //
 // Libraries parse the schemas and encode Protobuf. The decoders write JSON straight from the payload, so a limit on the
 // output bounds their time and memory. The libraries miss the goal of 100,000 records per CPU second: for the records of

@@ -1,0 +1,319 @@
+package definition
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/troupe-mq/troupe/wire/schema"
+)
+
+const maxAvroNameBytes = 1024 // of a name with its namespace
+
+var (
+	avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
+	avroIdentifier = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
+)
+
+// avroSchema is a schema in Avro.
+type avroSchema struct{ root *avroType }
+
+func (s avroSchema) recordName([]int32) string { return s.root.name.String() }
+
+// avroType is a type. All uses of a named type share one avroType.
+type avroType struct {
+	kind     string // a primitive, or record, enum, fixed, array, map or union
+	source   *tree
+	imported bool // whether a reference defines the type
+
+	name     avroName // of a record, an enum or a fixed
+	aliases  []avroName
+	fields   []*avroField
+	byName   map[string]*avroField
+	symbols  map[string]bool
+	size     int64     // of a fixed, in bytes
+	element  *avroType // of an array or a map
+	branches []*avroType
+}
+
+// String describes the type in a message.
+func (t *avroType) String() string { return strings.TrimSpace(t.kind + " " + t.name.String()) }
+
+// elementKey returns the attribute that has the element of an array or a map.
+func (t *avroType) elementKey() string {
+	if t.kind == "map" {
+		return "values"
+	}
+	return "items"
+}
+
+type avroField struct {
+	source       *tree
+	name, order  string
+	aliases      []string
+	typ          *avroType
+	defaultValue *tree // nil without a default
+}
+
+type avroName struct{ namespace, short string }
+
+// newAvroName puts a name into the namespace, unless the name has its own.
+func newAvroName(name, namespace string) avroName {
+	if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
+		return avroName{name[:dot], name[dot+1:]}
+	}
+	return avroName{namespace, name}
+}
+
+func (n avroName) String() string {
+	if n.namespace == "" {
+		return n.short
+	}
+	return n.namespace + "." + n.short
+}
+
+// avroParser parses the references, and then the schema itself.
+type avroParser struct {
+	strict, importing bool
+	named             map[avroName]*avroType
+	open              map[avroName]bool // the named types that enclose the current position
+	records           []*avroType       // to be validated at the end
+}
+
+func parseAvro(text string, references []File, strict bool) (form, error) {
+	p := avroParser{importing: true, named: map[avroName]*avroType{}, open: map[avroName]bool{}}
+	for _, reference := range references {
+		if _, err := p.parseText(reference.Text); err != nil {
+			return nil, fmt.Errorf("reference %s: %w", reference.Name, err)
+		}
+	}
+	p.strict, p.importing = strict, false
+	root, err := p.parseText(text)
+	if err != nil {
+		return nil, err
+	}
+	return avroSchema{root}, validateAvroDefaults(p.records)
+}
+
+func (p *avroParser) parseText(text string) (*avroType, error) {
+	source, err := parseTree(text)
+	if err != nil && !errors.Is(err, ErrTooLarge) {
+		source, err = parseTree(schema.WithoutComments(text)) // Java allows comments
+	}
+	if err != nil {
+		return nil, err
+	}
+	respellNumbers(source)
+	return p.parseType(source, "")
+}
+
+func (p *avroParser) parseType(source *tree, namespace string) (_ *avroType, err error) {
+	t := &avroType{kind: cmp.Or(source.str(), source.get("type").str()), source: source, imported: p.importing}
+	switch {
+	case source.is(treeArray):
+		return t, p.parseUnion(t, namespace)
+	case t.kind == "":
+		return nil, errors.New(`expected a type: a name, a union, or an object with a name in "type"`)
+	case slices.Contains(avroPrimitives, t.kind):
+		return t, nil
+	case source.is(treeObject):
+		switch t.kind {
+		case "record", "error", "enum", "fixed":
+			return p.parseNamed(t, namespace)
+		case "array", "map":
+			if t.element, err = p.parseType(source.get(t.elementKey()), namespace); err != nil {
+				return nil, fmt.Errorf("%s: %w", t.elementKey(), err)
+			}
+			return t, nil
+		}
+	}
+	if known := cmp.Or(p.named[newAvroName(t.kind, namespace)], p.named[avroName{short: t.kind}]); known != nil && t.kind[0] != '.' {
+		return known, nil
+	}
+	return nil, fmt.Errorf("unknown type %.200q: define it before its first use, or add a reference", t.kind)
+}
+
+func (p *avroParser) parseUnion(t *avroType, namespace string) error {
+	type identity struct {
+		kind string
+		name avroName
+	}
+	t.kind = "union"
+	seen := map[identity]bool{}
+	for _, source := range t.source.items {
+		branch, err := p.parseType(source, namespace)
+		switch {
+		case err != nil:
+			return err
+		case branch.kind == "union":
+			return errors.New("a union cannot contain a union")
+		case seen[identity{branch.kind, branch.name}]:
+			return fmt.Errorf("the union has %s twice", branch)
+		}
+		seen[identity{branch.kind, branch.name}] = true
+		t.branches = append(t.branches, branch)
+	}
+	return nil
+}
+
+// parseNamed parses a record, an enum or a fixed. A type may be defined again in the same way, since a schema and its
+// references often each have their own copy.
+func (p *avroParser) parseNamed(t *avroType, namespace string) (_ *avroType, err error) {
+	if err := p.parseNames(t, namespace); err != nil {
+		return nil, err
+	}
+	if p.open[t.name] {
+		return nil, fmt.Errorf("%s is defined again inside itself", t.name)
+	}
+	first := cmp.Or(p.named[t.name], t)
+	p.named[t.name], p.open[t.name] = first, true
+	defer delete(p.open, t.name)
+	switch t.kind {
+	case "enum":
+		err = p.parseEnum(t)
+	case "fixed":
+		var ok bool
+		if t.size, ok = avroInteger(t.source.get("size"), 32); !ok || t.size < 0 {
+			err = errors.New(`"size" must be a number of bytes`)
+		}
+	default:
+		err = p.parseRecord(t)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", t, err)
+	}
+	if first != t && outline(first) != outline(t) {
+		return nil, fmt.Errorf("%s has two different definitions", t.name)
+	}
+	return first, nil
+}
+
+func (p *avroParser) parseNames(t *avroType, namespace string) error {
+	if own := t.source.get("namespace"); own.is(treeString) {
+		namespace = own.text
+	}
+	t.name = newAvroName(t.source.get("name").str(), namespace)
+	full := t.name.String()
+	switch {
+	case t.name.short == "":
+		return fmt.Errorf(`the %s has no "name"`, t.kind)
+	case len(full) > maxAvroNameBytes:
+		return fmt.Errorf("%w: a name has more than %d bytes", ErrTooLarge, maxAvroNameBytes)
+	case slices.Contains(avroPrimitives, full):
+		return fmt.Errorf("%s has the name of a primitive type", t)
+	}
+	names := []string{t.name.short}
+	if t.source.get("namespace") != nil || t.name.namespace != namespace { // an inherited namespace is valid
+		names = strings.Split(full, ".")
+	}
+	aliases, err := avroStrings(t.source, "aliases")
+	for _, alias := range aliases {
+		name := newAvroName(alias, t.name.namespace)
+		t.aliases, names = append(t.aliases, name), append(names, name.short)
+	}
+	return cmp.Or(err, p.validateNames(names...))
+}
+
+func (p *avroParser) validateNames(names ...string) error {
+	for _, name := range names {
+		if len(name) > maxAvroNameBytes {
+			return fmt.Errorf("%w: a name has more than %d bytes", ErrTooLarge, maxAvroNameBytes)
+		}
+		if p.strict && !avroIdentifier.MatchString(name) {
+			return fmt.Errorf("invalid name %q: use letters, digits and _, and do not begin with a digit", name)
+		}
+	}
+	return nil
+}
+
+func (p *avroParser) parseEnum(t *avroType) error {
+	symbols, err := avroStrings(t.source, "symbols")
+	if err != nil || t.source.get("symbols") == nil {
+		return errors.New(`"symbols" must be an array of strings`)
+	}
+	t.symbols = map[string]bool{}
+	for _, symbol := range symbols {
+		if t.symbols[symbol] {
+			return fmt.Errorf("the symbol %.200q appears twice", symbol)
+		}
+		t.symbols[symbol] = true
+	}
+	if symbol := t.source.get("default"); p.strict && symbol.is(treeString) && !t.symbols[symbol.text] {
+		return fmt.Errorf("the default %.200s is not one of the symbols", symbol)
+	}
+	return p.validateNames(symbols...)
+}
+
+func (p *avroParser) parseRecord(t *avroType) error {
+	t.kind, t.byName = "record", map[string]*avroField{}
+	if !t.source.get("fields").is(treeArray) {
+		return errors.New(`"fields" must be an array`)
+	}
+	for _, source := range t.source.get("fields").items {
+		field := &avroField{source: source, name: source.get("name").str()}
+		if field.name == "" {
+			return errors.New(`a field has no "name"`)
+		}
+		if err := p.parseField(field, t.name.namespace); err != nil {
+			return fmt.Errorf("field %.200s: %w", field.name, err)
+		}
+		if t.byName[field.name] != nil {
+			return fmt.Errorf("the field %s appears twice", field.name)
+		}
+		t.fields, t.byName[field.name] = append(t.fields, field), field
+	}
+	if p.strict {
+		p.records = append(p.records, t)
+	}
+	return nil
+}
+
+func (p *avroParser) parseField(field *avroField, namespace string) (err error) {
+	if field.typ, err = p.parseType(field.source.get("type"), namespace); err != nil {
+		return err
+	}
+	field.defaultValue = parseAvroDefault(field.source.get("default"), field.typ)
+	field.order = cmp.Or(strings.ToLower(field.source.get("order").str()), "ascending")
+	if p.strict && !slices.Contains([]string{"ascending", "descending", "ignore"}, field.order) {
+		return errors.New(`"order" must be ascending, descending or ignore`)
+	}
+	aliases, err := avroStrings(field.source, "aliases")
+	field.aliases = withoutRepeats(aliases)
+	return cmp.Or(err, p.validateNames(field.name))
+}
+
+// avroStrings returns an optional attribute that is an array of strings.
+func avroStrings(source *tree, key string) (texts []string, err error) {
+	array := source.get(key)
+	for _, item := range array.list() {
+		if item.is(treeString) {
+			texts = append(texts, item.text)
+		}
+	}
+	if array != nil && (!array.is(treeArray) || len(texts) < len(array.items)) {
+		return nil, fmt.Errorf("%q must be an array of strings", key)
+	}
+	return texts, nil
+}
+
+func avroInteger(value *tree, bits int) (n int64, ok bool) {
+	if !value.is(treeNumber) || len(value.text) > len("-9223372036854775808") {
+		return 0, false
+	}
+	n, err := strconv.ParseInt(value.text, 10, bits)
+	return n, err == nil
+}
+
+func withoutRepeats(texts []string) (unique []string) {
+	seen := map[string]bool{}
+	for _, text := range texts {
+		if !seen[text] {
+			unique, seen[text] = append(unique, text), true
+		}
+	}
+	return unique
+}
