@@ -96,6 +96,8 @@ func parse(format, text string, references []File, strict bool) (_ *Definition, 
 		d.form, err = parseAvro(text, references, strict)
 	case Protobuf:
 		d.form, err = parseProtobuf(text, references, strict)
+	case JSON:
+		d.form, err = parseJSON(text, references, strict)
 	default:
 		err = fmt.Errorf("unknown schema type %q: use %s, %s or %s", format, Avro, Protobuf, JSON)
 	}
