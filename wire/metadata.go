@@ -103,6 +103,8 @@ type RecordLimits struct {
 	CompressionLevel     int           // level of Compression; 0: the codec's default
 	Compacted            bool          // every record needs a key
 	CheckCompressed      bool          // message.decompression.check.enable: validate the records of every compressed batch
+	KeySchema            bool          // confluent.key.schema.validation: a producer's keys need the id of a registered schema
+	ValueSchema          bool          // confluent.value.schema.validation: likewise for values
 }
 
 // Partition is the state of a partition in the metadata image.

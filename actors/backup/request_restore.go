@@ -142,5 +142,5 @@ func (b *Backups) notes(image *metadata.Local, m *archive.Manifest, saved *metad
 	topics := restoredTopics(image, m, saved, order)
 	fewer := topics.where(func(t *restoredTopic) bool { return int(t.saved.Factor) > image.Hosts() })
 	note(len(fewer) > 0, "the replication factor is lowered to the number of brokers, %d, for %s", image.Hosts(), fewer)
-	return slices.Concat(notes, topics.notesOnTiers(), topics.notesOnExpiry(image.RestoreHold(), age, hasOffsets(m, saved)))
+	return slices.Concat(notes, topics.notesOnTiers(), topics.notesOnValidation(), topics.notesOnExpiry(image.RestoreHold(), age, hasOffsets(m, saved)))
 }

@@ -85,6 +85,15 @@ func (l topicList) notesOnTiers() (notes []string) {
 	return notes
 }
 
+// notesOnValidation names the topics that lose their schema validation.
+func (l topicList) notesOnValidation() []string {
+	if some := l.where(func(t *restoredTopic) bool { return t.Unvalidated }); len(some) > 0 {
+		return []string{fmt.Sprintf("schema validation is turned off for %s, because it needs schema.registry.listen, "+
+			`and "troupe cluster finish-upgrade" after an upgrade`, some)}
+	}
+	return nil
+}
+
 // notesOnExpiry says how long the hold lasts, and what expires afterwards. The backup has the given age.
 func (l topicList) notesOnExpiry(hold, age time.Duration, offsets bool) (notes []string) {
 	length := cmp.Or(amount.Readable(settings.KeyRestoreHold, strconv.FormatInt(hold.Milliseconds(), 10)), hold.String())

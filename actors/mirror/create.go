@@ -115,6 +115,7 @@ func (p *planner) planTopics() {
 		}
 		converted, omitted, err := metadata.NewSourceTopic(t)
 		if err == nil {
+			notes = append(notes, p.image.FollowValidation(&converted, t)...)
 			_, err = p.image.WouldSync(p.mirror, &converted)
 		}
 		local, exists := p.image.Topic(t.Name)

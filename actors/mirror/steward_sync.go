@@ -27,11 +27,16 @@ func (ms *Mirrors) syncTopics(ctx context.Context, m *mirror.Mirror, s *mirror.S
 	for i := range s.Topics {
 		t, _, err := metadata.NewSourceTopic(&s.Topics[i])
 		var changes bool
+		var omissions []string
 		if err == nil {
+			omissions = image.FollowValidation(&t, &s.Topics[i])
 			changes, err = image.WouldSync(m, &t)
 		}
 		if note(s.Topics[i].Name, err); !changes {
 			continue
+		}
+		for _, omission := range omissions {
+			ms.Sys.Logger.Warn("mirror omits schema validation", "mirror", m.Name, "reason", omission)
 		}
 		if room -= len(t.Partitions); room <= 0 {
 			commands = append(commands, metadata.SyncMirror{MirrorVersion: metadata.MirrorVersion{ID: m.ID, Version: m.Version}})

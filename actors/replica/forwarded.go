@@ -57,7 +57,7 @@ func (p *forwardedProduce) ProduceDone(_ int, reply wire.ProduceReply) {
 }
 
 // serveProduce handles a forwarded produce request. It validates the batches again, since this broker may know newer limits
-// than the forwarding broker.
+// than the forwarding broker. Only that broker checks schema ids, because dead letters arrive here too.
 func (ps *Partitions) serveProduce(r system.Request) {
 	var req wire.ProduceRequest
 	call := &forwardedProduce{request: r}

@@ -162,7 +162,7 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 			unknown: settings.UnknownTopicKey,
 			validate: func(next []Setting, changed func(string) bool) error {
 				return cmp.Or(t.checkCopiedSettings(next), validateCompactionLags(next, a.sources(), changed),
-					a.img.validateTiering(t.name, t.configs, next, a.sources()))
+					a.img.validateTiering(t.name, t.configs, next, a.sources()), a.img.validateSchemaSettings(t.configs, next))
 			},
 		}, nil
 	case wire.ConfigGroup:

@@ -84,7 +84,7 @@ func (t *topic) checkCopiedSettings(next []Setting) error {
 		return nil
 	case isOn(next, settings.KeyTiered):
 		return wire.Errorf(wire.PolicyViolation, "topic %s can be tiered only after \"troupe mirror promote %s\"", t.name, t.mirror.MirrorName)
-	case slices.ContainsFunc(mirror.CopiedKeys(), differs):
+	case slices.ContainsFunc(mirror.CopiedKeys(), differs), slices.ContainsFunc(validationKeys, differs):
 		return t.mirror.Refusal(t.name)
 	}
 	return nil

@@ -22,7 +22,7 @@ type SyncMirror struct {
 type SourceTopic struct {
 	Name       string
 	ID         wire.TopicID
-	Settings   []Setting // valid values of mirror.CopiedKeys, sorted
+	Settings   []Setting // valid values of mirror.CopiedKeys and validationKeys, sorted
 	Partitions []SourcePartition
 }
 

@@ -36,7 +36,7 @@ func (s *Saved) withDefaults(t SavedTopic) SavedTopic {
 }
 
 // restoredSettings returns the settings of a restored topic. If the topic asks for tiering but cannot have it, the settings lack
-// remote.storage.enable, and untiered is true. The local retention has no effect then.
+// remote.storage.enable, and untiered is true. The local retention has no effect then. Schema validation is omitted without a registry.
 func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
 	configs = changedSettings(nil, saved.Configs, nil)
 	if !wire.IsInternalTopic(saved.Name) {
@@ -46,6 +46,7 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 		})
 		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
 	}
+	configs = slices.DeleteFunc(configs, func(s Setting) bool { return img.allowsSchemaSetting(s) != nil })
 	if isOn(configs, settings.KeyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
 		return changedSettings(configs, nil, []string{settings.KeyTiered}), true
 	}
@@ -56,13 +57,14 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 type RestoredTopic struct {
 	TopicConfig
 
-	Untiered bool // the restore has to turn tiering off
-	Uploaded bool // the records go to the tier instead of the disks
+	Untiered    bool // the restore has to turn tiering off
+	Uploaded    bool // the records go to the tier instead of the disks
+	Unvalidated bool // the restore has to turn schema validation off
 }
 
 // Restored returns what a restore would make of a topic of a backup.
 func (l *Local) Restored(s *Saved, t SavedTopic, override []Setting) RestoredTopic {
 	t = s.withDefaults(t)
 	configs, untiered := l.restoredSettings(&t, override, l.sources())
-	return RestoredTopic{l.topics.with(&topic{configs: configs}), untiered, l.uploadsRestored(configs)}
+	return RestoredTopic{l.topics.with(&topic{configs: configs}), untiered, l.uploadsRestored(configs), l.losesValidation(&t, override)}
 }

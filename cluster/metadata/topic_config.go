@@ -174,6 +174,10 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 		c.Limits.MaxDecompressedBytes = int(number())
 	case settings.KeyCheckCompressed:
 		c.Limits.CheckCompressed = yes()
+	case settings.KeyValidateKeys:
+		c.Limits.KeySchema = yes()
+	case settings.KeyValidateValues:
+		c.Limits.ValueSchema = yes()
 	case "message.timestamp.type":
 		c.Limits.LogAppendTime = value == "LogAppendTime"
 	case settings.KeyCleanupPolicy:
@@ -185,6 +189,7 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	case "compression.type":
 		c.Limits.Compression = value
 	case settings.KeyDurability: // topic.replicated has it; a failed ParseInt would allocate an error for each request
+	case settings.KeyKeySubjects, settings.KeyValueSubjects: // only one value is valid
 	default:
 		n := number()
 		levels.set(key, int(n))

@@ -29,7 +29,13 @@ const (
 // CopiedKeys returns the settings of topics that a mirror copies, sorted. The caller must not change the result.
 func CopiedKeys() []string { return copiedKeys }
 
-var sourceKeys = slices.Concat(copiedKeys, []string{keyTimestampDifference, keyFormat})
+// schemaKeys decide about schema validation, which a mirror copies only if this cluster can enforce it.
+var schemaKeys = []string{
+	"confluent.key.schema.validation", "confluent.key.subject.name.strategy",
+	"confluent.value.schema.validation", "confluent.value.subject.name.strategy",
+}
+
+var sourceKeys = slices.Concat(copiedKeys, schemaKeys, []string{keyTimestampDifference, keyFormat})
 
 // SourceKeys returns the settings of topics that a survey reads. The caller must not change the result.
 func SourceKeys() []string { return sourceKeys }

@@ -8,6 +8,7 @@
 //	broker_keys.go     the keys of brokers; broker_*_keys.go: more of them, by subject
 //	group_keys.go      the keys of groups; group_share_keys.go: those of share groups
 //	tier_keys.go       the keys of tiered storage, for topics and for brokers
+//	schema_keys.go     the keys of schema validation, for topics
 //	kafka_keys.go      completes the tables from kafka_keys.tsv, which has Kafka's own definitions
 //	ignored_keys.go    why a key has no effect, and which of its values are refused; ignored.go searches this table
 //	unknown_key.go     the key that a user probably meant

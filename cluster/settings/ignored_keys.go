@@ -225,7 +225,7 @@ var ignoredKeys = []IgnoredKeys{
 		Brokers: `zookeeper.metadata.migration.enable`, Harmless: []string{"false"},
 	},
 	{
-		Reason: "Troupe lacks Confluent's schema validation, authorizers, audit log, placement rules and other additions",
+		Reason: "Troupe lacks Confluent's authorizers, audit log, placement rules and other additions, and schema validation is a setting of each topic",
 		Remedy: "remove it; Troupe then does not do what the key asks for", Brokers: `confluent.*`, Harmless: []string{"false"},
 	},
 }

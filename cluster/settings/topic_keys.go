@@ -2,6 +2,7 @@ package settings
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -72,7 +73,7 @@ var (
 // topicKeys holds every topic key, sorted by name. A key without a validate function accepts the values that Kafka accepts
 // (kafka_keys.tsv). Keys of Kafka that are not listed here also come from kafka_keys.tsv. The keys without effect
 // get their documentation from ignored_keys.go.
-var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]Key{
+var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 	{
 		Name: KeyCleanupPolicy, Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
 		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
@@ -120,7 +121,7 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]Key{
 		Name: "max.decompressed.message.bytes", Type: wire.TypeInt, Default: "2147483639", Synonyms: synonym("max.decompressed.message.bytes"),
 		// Kafka: decompresses every batch. Troupe decompresses a produced batch only in the cases that Doc names.
 		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the " +
-			"broker decompresses the batch, because the topic is compacted, has message.decompression.check.enable, " +
+			"broker decompresses the batch, because the topic is compacted, validates schemas, has message.decompression.check.enable, " +
 			"or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
 	},
 	{
@@ -221,7 +222,7 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, append([]Key{
 		Name: KeyFollowerReplicas, Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
 		Doc: "The followers to which follower.replication.throttled.rate applies: * or a list of partition:broker.",
 	},
-}, topicTierKeys...)))
+}, topicTierKeys, topicSchemaKeys)))
 
 var validateDurability = oneOf("fsync", "replicated")
 

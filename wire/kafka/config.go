@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/throttle"
 )
@@ -23,6 +24,7 @@ type Config struct {
 	Usage                *throttle.Usage      // usage of quotas by clients, shared by all listeners; if nil, New creates one
 	Activity             *wire.ClientActivity // number of connections and latencies of Produce requests, shared by all listeners
 	Audit                *rights.Log          // audit log; nil for none
+	Validation           record.Registry      // for topics with schema validation; nil: no id is checked
 	Connections          *rights.Connections  // connections of clients, shared by all listeners
 	IdleTimeout          time.Duration        // connections.max.idle.ms: a connection is closed after this time without a byte read or written
 	RequestTimeout       time.Duration        // longest time from the first to the last byte of a request; then the connection is closed

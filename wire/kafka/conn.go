@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/throttle"
@@ -38,6 +39,7 @@ type conn struct {
 	request  request // the request that serve handles now
 	queue    produceQueue
 	burst    burst
+	schemas  record.SchemaCheck
 	encode   func(b []byte, p *produceRequest) []byte // method encodeProduced; stored, so that no request allocates a method value
 	send     func(b []byte) error                     // method write; stored for the same reason
 	sent     func(n int)                              // method wrote; stored for the same reason
@@ -65,6 +67,7 @@ func newConn(s *Server, n net.Conn, caller wire.Caller, logins *sasl.Server) *co
 		c.login.session = logins.NewSession(caller.Host, s.now)
 		c.in.beforeLogin = func(size int) error { return c.login.session.Reserve(s.context, size) }
 	}
+	c.schemas.Registry = s.config.Validation
 	c.queue.changed.L = &c.queue.mu
 	c.queue.wake = make(chan struct{}, 1)
 	c.fetch.reserved.room, c.reserved.room = s.memory.Wide, s.memory.Wide

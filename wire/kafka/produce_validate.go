@@ -131,7 +131,7 @@ func produceTopic(client *rights.Client, t *producedTopic, version int16) (wire.
 // max.message.bytes. If the topic has another compression type than the batch, a recompressed copy replaces the batch.
 func (c *conn) validateBatch(part *producedPartition, topic *wire.Topic, p *produceRequest, checker *record.Checker) error {
 	nowMillis := p.received.UnixMilli()
-	checked, err := checker.Check(part.records, topic.Limits, nowMillis)
+	checked, err := checker.CheckProduced(&c.schemas, part.records, topic, part.number, nowMillis)
 	if err != nil {
 		var invalid *record.InvalidRecordsError
 		if errors.As(err, &invalid) {

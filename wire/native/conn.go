@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/throttle"
@@ -52,6 +53,7 @@ type conn struct {
 	work     wire.Claim          // memory for the answer to the present request
 	listing  wire.Claim          // held while the reader builds an answer that lists every partition
 	request  wire.ProduceRequest // the present produce request; reused for the next one
+	schemas  record.SchemaCheck
 	quota    throttle.Client
 	shares   map[shareHold]struct{}
 	clientID []byte // name of the client's software, which quotas use as the client id
@@ -60,7 +62,7 @@ type conn struct {
 func newConn(s *Server, nc net.Conn, caller wire.Caller, logins *sasl.Server) *conn {
 	c := &conn{
 		s: s, net: nc, caller: caller, log: s.log.With("client", nc.RemoteAddr().String()),
-		drain: make(chan struct{}), quota: s.cfg.Usage.NewClient(),
+		drain: make(chan struct{}), quota: s.cfg.Usage.NewClient(), schemas: record.SchemaCheck{Registry: s.cfg.Validation},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if logins != nil {

@@ -89,7 +89,8 @@ func (c *conn) validateProduce(batches []byte, req *wire.ProduceRequest, call *p
 	}
 	now := c.s.now()
 	call.received = now
-	checked, err := record.CheckWithin(c.s.cfg.Memory.Work, batches, topic.Limits, now.UnixMilli())
+	checker := record.Checker{Work: c.s.cfg.Memory.Work}
+	checked, err := checker.CheckProduced(&c.schemas, batches, &topic, req.Partition, now.UnixMilli())
 	if err != nil {
 		return err
 	}

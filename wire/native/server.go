@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/throttle"
@@ -31,6 +32,7 @@ type Config struct {
 	Usage            *throttle.Usage      // usage of quotas by clients, shared by all listeners; if nil, New creates one
 	Activity         *wire.ClientActivity // what clients do, shared by all listeners
 	Audit            *rights.Log          // audit log; nil for none
+	Validation       record.Registry      // for topics with schema validation; nil: no id is checked
 	Connections      *rights.Connections  // connections of clients, shared by all listeners
 	MaxFetches       int                  // fetches of one connection that wait for records
 	// MaxCalls limits the calls of one connection. A call waits for the controller, a replica or a coordinator. At this

@@ -37,6 +37,10 @@ type Checker struct {
 	// Decompressed is the number of bytes that the checks have decompressed. A failed attempt counts with all the memory that
 	// it has claimed.
 	Decompressed int64
+
+	// The result of Registry.Current, once CheckProduced has called it.
+	current    Subjects
+	currentErr error
 }
 
 // Exhausted reports whether the checks have decompressed all that a request of the given size may cause. A batch of a few
@@ -136,6 +140,11 @@ func CheckWithin(work *wire.Budget, batches []byte, limits *wire.RecordLimits, n
 
 // Check is like CheckWithin with the budget c.Work.
 func (c *Checker) Check(batches []byte, limits *wire.RecordLimits, nowMillis int64) (Checked, error) {
+	return c.check(batches, limits, nil, nowMillis)
+}
+
+// check also checks the schema ids, unless ids is nil. It does not change a batch that it refuses.
+func (c *Checker) check(batches []byte, limits *wire.RecordLimits, ids *idWalk, nowMillis int64) (Checked, error) {
 	h, batch, err := onlyBatch(batches, limits)
 	if err != nil {
 		return Checked{}, err
@@ -154,12 +163,12 @@ func (c *Checker) Check(batches []byte, limits *wire.RecordLimits, nowMillis int
 	}
 
 	records := batch[HeaderBytes:]
-	walked := true
+	walked, needed := true, ids != nil || needsRecords(limits, recode)
 	switch {
 	case h.Codec() == None:
-	case needsRecords(limits, recode) || implausible(&h, limits):
+	case needed || implausible(&h, limits):
 		memory, claim, err := c.decompress(h.Codec(), records, maxDecompressed(limits))
-		if errors.Is(err, ErrDecompressed) && !needsRecords(limits, recode) && !tooManyRecords(&h) {
+		if errors.Is(err, ErrDecompressed) && !needed && !tooManyRecords(&h) {
 			// The topic would accept this batch with a right header. Clients that send the wrong one cannot split a batch.
 			h.MaxTimestamp, walked = max(h.BaseTimestamp, nowMillis), false
 			break
@@ -180,6 +189,9 @@ func (c *Checker) Check(batches []byte, limits *wire.RecordLimits, nowMillis int
 	}
 	if err == nil {
 		err = w.verdict()
+	}
+	if err == nil && ids != nil {
+		err = ids.records(records)
 	}
 	if err != nil {
 		return Checked{}, err

@@ -18,7 +18,7 @@
 //	header.go    the header, and functions that change it in place; Next, which splits off the first batch
 //	crc.go       the checksum; crc_amd64.go computes it faster for large batches
 //	record.go    reading records: Reader and Iterate
-//	check.go     validation of produced batches
+//	check.go     validation of produced batches; schema_check.go adds the schema registry, and schema_ids.go finds the ids in records
 //	marker.go    transaction markers
 //	varint.go    numbers in records
 //	walk.go      fast validation of uncompressed records
