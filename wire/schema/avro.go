@@ -67,16 +67,25 @@ func (t *avroType) add(m avroMember) {
 	t.members = append(t.members, m)
 }
 
-func compileAvro(files []File) (*avroType, error) {
+func compileAvro(files []File) (t *avroType, notes []string, err error) {
 	files = slices.Clone(files)
 	for i, file := range files {
-		var err error
-		if files[i].Text, err = prepareAvro(file.Text); err != nil && i > 0 {
-			return nil, fmt.Errorf("%s: %w", file.Name, err)
+		var note string
+		if files[i].Text, note, err = prepareAvro(file.Text); err != nil && i > 0 {
+			return nil, nil, fmt.Errorf("%s: %w", file.Name, err)
 		} else if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		if note != "" {
+			notes = append(notes, note)
 		}
 	}
+	t, err = parseAvro(files)
+	return t, notes, err
+}
+
+// parseAvro parses the results of prepareAvro.
+func parseAvro(files []File) (*avroType, error) {
 	// The library needs each type before its use, but references come in any order.
 	var known avro.SchemaCache
 	lax := avro.WithLaxNames(func(string) error { return nil }) // registries hold names such as "my-db.orders"
@@ -107,11 +116,11 @@ func compileAvro(files []File) (*avroType, error) {
 const defaultProperty = "troupe.default"
 
 // prepareAvro bounds a schema, and hides its defaults from the library. Registries hold schemas with invalid defaults,
-// which the library refuses although decoding does not need them.
-func prepareAvro(text string) (string, error) {
+// which the library refuses although decoding does not need them. The note is about the first decimal that is not valid.
+func prepareAvro(text string) (_, note string, _ error) {
 	document, err := parseDocument(text)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	for todo := []any{document}; len(todo) > 0; todo = todo[1:] {
 		switch node := todo[0].(type) {
@@ -120,19 +129,22 @@ func prepareAvro(text string) (string, error) {
 		case map[string]any:
 			name, _ := node["name"].(string)
 			if namespace, _ := node["namespace"].(string); len(namespace)+len(name) > maxNameBytes {
-				return "", fmt.Errorf("a name has more than %d bytes", maxNameBytes)
+				return "", "", fmt.Errorf("a name has more than %d bytes", maxNameBytes)
 			}
 			if value, ok := node["default"]; ok {
 				encoded, _ := json.Marshal(value) // the value came from JSON
 				node[defaultProperty] = string(encoded)
 				delete(node, "default")
 			}
+			if note == "" && node["logicalType"] == "decimal" && !validDecimal(node) {
+				note = ignoredDecimal(node)
+			}
 			dropIgnoredAttributes(node)
 			todo = append(todo, node["type"], node["fields"], node["items"], node["values"])
 		}
 	}
 	prepared, err := json.Marshal(document)
-	return string(prepared), err
+	return string(prepared), note, err
 }
 
 // dropIgnoredAttributes removes what has no effect on payloads, but could make the library refuse a schema. By Avro's

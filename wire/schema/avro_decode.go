@@ -14,8 +14,8 @@ type avroDecoder struct {
 	rest []byte
 }
 
-func (t *avroType) decode(dst, payload []byte) (_ []byte, err error) {
-	d := avroDecoder{newOutput(dst, payload), payload}
+func (t *avroType) decode(o output, payload []byte) (_ output, err error) {
+	d := avroDecoder{o, payload}
 	if t.kind == avroBytes { // for this schema, Confluent's serializers write no length
 		err = d.blob(t, int64(len(payload)))
 	} else {
@@ -24,7 +24,7 @@ func (t *avroType) decode(dst, payload []byte) (_ []byte, err error) {
 	if err == nil && len(d.rest) > 0 {
 		err = fmt.Errorf("the value ends after %d of %d bytes", len(payload)-len(d.rest), len(payload))
 	}
-	return d.out, err
+	return d.output, err
 }
 
 func (d *avroDecoder) long() (int64, error) {

@@ -99,6 +99,17 @@ func validDecimal(node map[string]any) bool {
 	return fits && precision > 0 && precision <= maxDecimalDigits && scale >= 0 && scale <= precision
 }
 
+// ignoredDecimal returns the note for a node that validDecimal refuses.
+func ignoredDecimal(node map[string]any) string {
+	cause := fmt.Sprintf("it needs the type bytes or fixed, a precision of 1 to %d that fits the type, and a scale up to that", maxDecimalDigits)
+	for _, name := range []string{"scale", "precision"} {
+		if text, ok := node[name].(string); ok {
+			cause = fmt.Sprintf("its %s is the text %.20q; precision and scale must be numbers without quotes", name, text)
+		}
+	}
+	return "a decimal in the schema is ignored, so its bytes are base64 in JSON: " + cause
+}
+
 func (a *avroDecimal) String() string {
 	return fmt.Sprintf("a decimal with at most %d digits before the point and %d after it", a.precision-a.scale, a.scale)
 }

@@ -20,6 +20,14 @@ const (
 	Value
 )
 
+// String returns "key" or "value".
+func (p Part) String() string {
+	if p == Key {
+		return "key"
+	}
+	return "value"
+}
+
 // HeaderKey returns the key of the header in which Confluent's serializers name the schema of the part.
 func (p Part) HeaderKey() string {
 	if p == Key {

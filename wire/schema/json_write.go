@@ -13,12 +13,17 @@ import (
 type output struct {
 	out   []byte
 	limit int // for len(out)
+
+	cutAt  int    // len(out) above which the caller needs no more; 0 for no such limit
+	cut    bool   // whether the conversion has stopped at cutAt
+	effort int    // work that out does not show, in the unit of Decoded.Work
+	note   string // first thing that the conversion has left undecoded
 }
 
 // newOutput limits the result in proportion to the input. A few bytes can stand for any number of empty items.
 func newOutput(dst, input []byte) output {
 	const floorBytes, factor, ceilingBytes = 256 << 10, 256, 64 << 20
-	return output{dst, len(dst) + floorBytes + factor*min(len(input), ceilingBytes/factor)}
+	return output{out: dst, limit: len(dst) + floorBytes + factor*min(len(input), ceilingBytes/factor)}
 }
 
 // maxSteps limits the work of matching JSON with a schema, whose alternatives can multiply at each level.
@@ -29,6 +34,13 @@ func (o *output) check(depth int) error {
 		return errTooDeep
 	}
 	if len(o.out) > o.limit {
+		return errTooLarge
+	}
+	return o.checkCut()
+}
+
+func (o *output) checkCut() error {
+	if o.cut = o.cutAt > 0 && len(o.out) > o.cutAt; o.cut {
 		return errTooLarge
 	}
 	return nil
@@ -90,6 +102,9 @@ func (o *output) putEscaped(text []byte, quotes bool) error {
 				o.put(short)
 			} else {
 				o.out = fmt.Appendf(o.out, `\u%04x`, r)
+			}
+			if err := o.checkCut(); err != nil {
+				return err
 			}
 		}
 		i += size

@@ -85,14 +85,16 @@ func (l *jsonLoader) Load(address string) (any, error) {
 	return nil, errNoReference(strings.TrimPrefix(address, "schema:///"))
 }
 
-func (*jsonSchema) decode(dst, payload []byte) ([]byte, error) {
-	out, err := appendCompact(dst, payload)
-	if err != nil || !slices.ContainsFunc(payload, func(c byte) bool { return c > '~' }) {
-		return out, err
+func (*jsonSchema) decode(o output, payload []byte) (output, error) {
+	out, err := appendCompact(o.out, payload)
+	switch {
+	case err != nil:
+	case slices.ContainsFunc(payload, func(c byte) bool { return c > '~' }):
+		err = o.putEscaped(bytes.Clone(out[len(o.out):]), false)
+	default:
+		o.out = out
 	}
-	o := output{out: out[:len(dst)]}
-	err = o.putEscaped(bytes.Clone(out[len(dst):]), false)
-	return o.out, err
+	return o, err
 }
 
 func (s *jsonSchema) encode(dst, text []byte) ([]byte, error) {

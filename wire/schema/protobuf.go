@@ -6,9 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -131,19 +129,6 @@ func wireTypeOf(kind protoreflect.Kind) protowire.Type {
 	}
 }
 
-func (m *protoMessage) encode(dst, json []byte) ([]byte, error) {
-	if err := checkJSON(json); err != nil {
-		return nil, err
-	}
-	message := dynamicpb.NewMessage(m.descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: m.set.types, RecursionLimit: 3 * maxDepth}).Unmarshal(json, message); err != nil {
-		// The library counts lines within the value, which users would take for lines of their input.
-		_, cause, _ := strings.Cut(err.Error(), "): ")
-		return nil, fmt.Errorf("message %s: %s", m.descriptor.FullName(), cmp.Or(cause, err.Error()))
-	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, message)
-}
-
 // WithMessage chooses a message of the schema's own file by its full name, or by an end of that name that is unique.
 func (s *Schema) WithMessage(name string) (*Schema, error) {
 	if name == "" {
@@ -175,8 +160,8 @@ func (s *Schema) WithMessage(name string) (*Schema, error) {
 	return &Schema{kind: typeProtobuf, codec: matches[0], named: true}, nil
 }
 
-// withIndexes chooses the message that a record names.
-func (s *Schema) withIndexes(indexes []int) (*Schema, error) {
+// WithIndexes chooses the message that a record names, unless WithMessage has chosen one.
+func (s *Schema) WithIndexes(indexes []int) (*Schema, error) {
 	first, ok := s.codec.(*protoMessage)
 	if len(indexes) == 0 || s.named {
 		return s, nil
@@ -193,6 +178,16 @@ func (s *Schema) withIndexes(indexes []int) (*Schema, error) {
 		messages = chosen.Messages()
 	}
 	return &first.set.messages[chosen.FullName()].schema, nil
+}
+
+// Message returns the full name of a Protobuf message, and whether there are other messages beside it in its file. For the
+// other types, the name is empty.
+func (s *Schema) Message() (name string, oneOfSeveral bool) {
+	m, ok := s.codec.(*protoMessage)
+	if !ok {
+		return "", false
+	}
+	return string(m.descriptor.FullName()), m.set.root.Messages().Len() > 1 || m.descriptor.Parent() != m.set.root
 }
 
 // Indexes returns the message indexes for Protobuf, and nil for the other types.

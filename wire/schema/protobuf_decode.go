@@ -23,29 +23,49 @@ type protoDecoder struct {
 // stackPool has room for the values of a typical record. Larger stacks are not kept.
 var stackPool = sync.Pool{New: func() any { return new([128]wireValue) }}
 
-func (m *protoMessage) decode(dst, payload []byte) ([]byte, error) {
+// Members of JSON for what the schema does not describe. Both have bytes in base64, so encoding restores them.
+const (
+	unknownFields = "@unknown" // the fields that the message lacks in the schema
+	// UnknownMessage is the member with the content of a google.protobuf.Any whose type the schema lacks.
+	UnknownMessage = unknownFields + "_message"
+)
+
+// stepsPerValue is the cost of splitting off and sorting one value.
+const stepsPerValue = 8
+
+func (m *protoMessage) decode(o output, payload []byte) (output, error) {
 	room := stackPool.Get().(*[128]wireValue)
 	defer stackPool.Put(room)
-	d := protoDecoder{output: newOutput(dst, payload), stack: room[:0]}
-	d.steps = d.limit - len(dst)
+	steps := o.limit - len(o.out)
+	d := protoDecoder{output: o, stack: room[:0], steps: steps}
 	err := d.message(m, payload, 0)
-	return d.out, err
+	d.effort = steps - d.steps
+	return d.output, err
 }
 
-// push splits a message and checks its values against the schema. An unknown field is an error, since JSON would lose it.
+// push splits a message and checks its values against the schema. An unknown field is an error only if the JSON of the
+// message has no place for it.
 func (d *protoDecoder) push(m *protoMessage, data []byte) ([]wireValue, error) {
 	if d.steps -= len(m.fields); d.steps < 0 {
 		return nil, errTooHard
 	}
+	before := len(d.stack)
 	values, err := d.stack.push(data)
+	d.steps -= stepsPerValue * (len(d.stack) - before)
 	fields := m.fields
 	for i := range values {
 		v := &values[i]
+		if v.wireType == protowire.StartGroupType { // finding the end of a group means reading all of it
+			d.steps -= len(v.data)
+		}
 		for len(fields) > 0 && fields[0].number < v.number {
 			fields = fields[1:]
 		}
 		if len(fields) == 0 || fields[0].number != v.number {
-			return nil, fmt.Errorf("message %s has no field with the number %d", m.descriptor.FullName(), v.number)
+			if m.form != formObject || m.descriptor.IsMapEntry() {
+				return nil, fmt.Errorf("message %s has no field with the number %d", m.descriptor.FullName(), v.number)
+			}
+			continue
 		}
 		f := &fields[0]
 		if packed := f.isList && f.message == nil && v.wireType == protowire.BytesType; v.wireType != f.wireType && !packed {
@@ -73,9 +93,13 @@ func (d *protoDecoder) message(m *protoMessage, data []byte, depth int) error {
 
 // members writes the fields of a message, and ends the object.
 func (d *protoDecoder) members(m *protoMessage, values []wireValue, depth int) error {
-	var own []wireValue
-	for i, rest := 0, values; i < len(m.fields); i++ {
+	var own, unknown []wireValue
+	rest := values
+	for i := range m.fields {
 		f := &m.fields[i]
+		for len(rest) > 0 && rest[0].number < f.number {
+			unknown, rest = append(unknown, rest[0]), rest[1:]
+		}
 		if own, rest = cutField(rest, f.number); len(own) > 0 && f.oneof != nil {
 			if d.steps -= len(values); d.steps < 0 {
 				return errTooHard
@@ -94,8 +118,26 @@ func (d *protoDecoder) members(m *protoMessage, values []wireValue, depth int) e
 			return &fieldError{f.name, err}
 		}
 	}
+	if unknown = append(unknown, rest...); len(unknown) > 0 {
+		d.unknown(m, unknown)
+	}
 	d.put("}")
 	return nil
+}
+
+// unknown writes the member for the fields that a message lacks in the schema.
+func (d *protoDecoder) unknown(m *protoMessage, values []wireValue) {
+	if d.note == "" {
+		d.note = fmt.Sprintf("message %s has no field with the number %d in the schema; %q has the bytes of such fields",
+			m.descriptor.FullName(), values[0].number, unknownFields)
+	}
+	var data []byte
+	for _, v := range values {
+		data = v.append(data)
+	}
+	d.separate()
+	d.put(`"` + unknownFields + `":`)
+	d.putBase64(data)
 }
 
 // afterRivals drops the values of a field that a later field of the same oneof has replaced.

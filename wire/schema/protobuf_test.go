@@ -134,7 +134,7 @@ func TestProtobufHasImportsThatRegistriesBuildIn(t *testing.T) {
 	wantJSON(t, s, []byte{10, 2, 24, 2}, `{"d":{"value":"","precision":0,"scale":2}}`)
 }
 
-func TestProtobufRefusesHostilePayloadsAndUnknownFields(t *testing.T) {
+func TestProtobufRefusesHostilePayloads(t *testing.T) {
 	s := mustParse(t, "a.proto", protoAll)
 	var nested, anys []byte
 	for range 2 * maxDepth {
@@ -149,14 +149,47 @@ func TestProtobufRefusesHostilePayloadsAndUnknownFields(t *testing.T) {
 		{"\x12\xff\xff\xff\xff\x0f", "ends too early"},
 		{"\x12\x01\xff", "field full_name: the text is not UTF-8"},
 		{"\x10\x01", "expected string"},
-		{"\xf8\x01\x01", "no field with the number 31"},
-		{"\x42\x03\x0a\x01x", `"x" is neither`},
+		{"\x52\x02\x18\x01", "Timestamp has no field with the number 3"},
+		{"\x22\x02\x18\x01", "NamesEntry has no field with the number 3"},
 	} {
 		_, err := s.Decode(nil, []byte(c[0]))
 		wantError(t, c[0], err, c[1])
 	}
 	_, err := s.Encode(nil, []byte(`{"next":{"typo":1}}`))
 	wantError(t, "an unknown field", err, `message t.All: unknown field "typo"`)
+}
+
+func TestProtobufMarksAndRestoresWhatSchemaLacks(t *testing.T) {
+	s := mustParse(t, "a.proto", `import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
+		message M { required int32 id = 1; oneof o { M next = 3; int32 n = 4; } optional google.protobuf.Any any = 5;
+			optional C c = 6; optional google.protobuf.Struct free = 7; extensions 8; }
+		message C { repeated M list = 1; map<int32, M> map = 2; } extend M { optional M x = 8; }`)
+	const inner, foreign = `{"id":1,"@unknown":"EgF4"}`, `{"@type":"x/Note","@unknown_message":"CAE="}`
+	wantJSON(t, s, []byte("\x08\x01\x12\x01x"), inner)
+	wantJSON(t, s, []byte("\x08\x01\x2a\x0c\x0a\x06x/Note\x12\x02\x08\x01"), `{"id":1,"any":`+foreign+`}`)
+	allWireTypes := base64.StdEncoding.EncodeToString([]byte("\x10\x01\x15four\x49eight..." + "\x53\x08\x01\x54"))
+	for member, note := range map[string]string{
+		`"n":2,"@unknown":"` + allWireTypes + `"`: "number 2",
+		`"next":` + inner:                         "number 2",
+		`"[x]":` + inner:                          "number 2",
+		`"c":{"list":[{"id":2},` + inner + `],"map":{"-1":` + inner + `}}`: "number 2",
+		`"any":{"@type":"x/M",` + inner[1:]:                                "number 2",
+		`"any":` + foreign:                                                 "x/Note",
+		`"any":{"@type":"x/google.protobuf.Any","value":` + foreign + `}`:  "x/Note",
+		`"free":{"@unknown":"only a key"}`:                                 "[]",
+	} {
+		want := `{"id":1,` + member + `}`
+		if got := s.decode(nil, mustEncode(t, s, want), 0); string(got.JSON) != want || !strings.Contains(fmt.Sprint(got.Notes), note) {
+			t.Errorf("value after encoding = %s, %v, %q; want %s and the note %s", got.JSON, got.Err, got.Notes, want, note)
+		}
+	}
+	for member, want := range map[string]string{
+		`"@unknown":"!"`: "not valid", `"@unknown":"EgU="`: "ends too early", `"@unknown":"CgA="`: "expected int32",
+		`"n":1,"next":` + inner: "oneof", `"next":{"@unknown":""}`: "required", `"next":{}`: "required", `"@unknown":"","typo":1`: "typo",
+	} {
+		_, err := s.Encode(nil, []byte(`{"id":1,`+member+`}`))
+		wantError(t, member, err, want)
+	}
 }
 
 func TestFieldsShowsProtobufByNumbers(t *testing.T) {

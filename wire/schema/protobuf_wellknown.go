@@ -109,13 +109,19 @@ func (d *protoDecoder) anyMessage(set *protoSet, url, data []byte, depth int) er
 		d.put("{}")
 		return nil
 	}
-	m := set.messages[protoreflect.FullName(url[bytes.LastIndexByte(url, '/')+1:])]
-	if m == nil {
-		return fmt.Errorf("the type %.200q is neither in the schema nor in its imports", url)
-	}
 	d.put(`{"@type":`)
 	if err := d.putString(url); err != nil {
 		return err
+	}
+	m := set.messages[protoreflect.FullName(url[bytes.LastIndexByte(url, '/')+1:])]
+	if m == nil {
+		if d.note == "" {
+			d.note = fmt.Sprintf("the type %.200q is neither in the schema nor in its imports; %q has its bytes", url, UnknownMessage)
+		}
+		d.put(`,"` + UnknownMessage + `":`)
+		d.putBase64(data)
+		d.put("}")
+		return nil
 	}
 	if m.form != formObject {
 		d.put(`,"value":`)

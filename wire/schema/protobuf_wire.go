@@ -74,6 +74,22 @@ func (v *wireValue) consume(data []byte) ([]byte, error) {
 	return data[n:], nil
 }
 
+// append appends the value with its tag.
+func (v *wireValue) append(dst []byte) []byte {
+	switch dst = protowire.AppendTag(dst, v.number, v.wireType); v.wireType {
+	case protowire.VarintType:
+		return protowire.AppendVarint(dst, v.bits)
+	case protowire.Fixed64Type:
+		return protowire.AppendFixed64(dst, v.bits)
+	case protowire.Fixed32Type:
+		return protowire.AppendFixed32(dst, uint32(v.bits))
+	case protowire.StartGroupType:
+		return protowire.AppendGroup(dst, v.number, v.data)
+	default:
+		return protowire.AppendBytes(dst, v.data)
+	}
+}
+
 func wireError(code int) error {
 	if errors.Is(protowire.ParseError(code), io.ErrUnexpectedEOF) {
 		return errShort

@@ -127,16 +127,16 @@ func (r *Registry) ByID(ctx context.Context, id ID) (*Schema, error) {
 			return nil, err
 		}
 	}
-	s, err := r.lookup(ctx, Value, id)
+	s, _, err := r.lookup(ctx, Value, id)
 	if err != nil {
 		return nil, err
 	}
-	return s.withIndexes(id.Message)
+	return s.WithIndexes(id.Message)
 }
 
 // BySubject returns the latest version of a subject, and asks the registry each time. For Protobuf, message is the name
 // of a message, or empty for the first message.
-func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *Schema, _ ID, err error) {
+func (r *Registry) BySubject(ctx context.Context, subject, message string) (s *Schema, _ ID, err error) {
 	defer guard(&err)
 	ctx, cancel := context.WithTimeout(ctx, timeoutsPerSchema*r.timeout)
 	defer cancel()
@@ -148,7 +148,10 @@ func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *S
 	if id.Number <= 0 || int(id.Number) != latest.ID {
 		return nil, ID{}, fmt.Errorf("subject %q: the answer of %s has no valid schema id", subject, r.name)
 	}
-	s, _, err := r.resolve(ctx, latest)
+	kind, files, err := r.resolve(ctx, latest)
+	if err == nil {
+		s, err = compile(kind, files)
+	}
 	if err == nil {
 		s, err = s.WithMessage(message)
 	}
@@ -159,22 +162,13 @@ func (r *Registry) BySubject(ctx context.Context, subject, message string) (_ *S
 	return s, id, nil
 }
 
-// load fetches a schema for the cache. Several callers may wait for it, so it has a context of its own.
+// load fetches and compiles a schema for the cache.
 func (r *Registry) load(id ID) (result loaded) {
 	defer guard(&result.err)
-	ctx, cancel := context.WithTimeout(context.Background(), timeoutsPerSchema*r.timeout)
-	defer cancel()
-	var found sr.SubjectSchema
-	var err error
-	if id.Number == 0 && id.GUID != "" {
-		found, err = r.client.SchemaByGUID(ctx, id.GUID)
-	} else {
-		found.Schema, err = r.client.SchemaByID(ctx, int(id.Number))
-	}
-	if err != nil {
-		err = r.explain(err)
-	} else {
-		result.schema, result.bytes, err = r.resolve(ctx, found)
+	kind, files, err := r.fetch(id)
+	if err == nil {
+		result.bytes, result.outdated = sizeOf(files), func() bool { return r.hasChanged(id, kind, files) }
+		result.schema, err = compile(kind, files)
 	}
 	if outage, down := errors.AsType[outageError](err); down {
 		return loaded{err: outage, down: true}
@@ -184,18 +178,39 @@ func (r *Registry) load(id ID) (result loaded) {
 	return result
 }
 
-// resolve fetches the references of a schema, and returns the compiled schema with the size of all texts.
-func (r *Registry) resolve(ctx context.Context, root sr.SubjectSchema) (*Schema, int, error) {
+// hasChanged reports whether the registry now has other texts for an id, or none. A failed request proves neither.
+func (r *Registry) hasChanged(id ID, oldKind string, oldFiles []File) bool {
+	kind, files, err := r.fetch(id)
+	if err != nil {
+		return errors.Is(err, errNotFound)
+	}
+	return kind != oldKind || !slices.Equal(files, oldFiles)
+}
+
+// fetch returns the type and the texts for an id. Several callers may wait for it, so it has a context of its own.
+func (r *Registry) fetch(id ID) (kind string, files []File, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeoutsPerSchema*r.timeout)
+	defer cancel()
+	var found sr.SubjectSchema
+	if id.Number == 0 && id.GUID != "" {
+		found, err = r.client.SchemaByGUID(ctx, id.GUID)
+	} else {
+		found.Schema, err = r.client.SchemaByID(ctx, int(id.Number))
+	}
+	if err != nil {
+		return "", nil, r.explain(err)
+	}
+	return r.resolve(ctx, found)
+}
+
+// resolve fetches the references of a schema, and returns its type and all texts.
+func (r *Registry) resolve(ctx context.Context, root sr.SubjectSchema) (kind string, files []File, err error) {
 	if root.Schema.Schema == "" {
-		return nil, 0, fmt.Errorf("the answer of %s has no schema", r.name)
+		return "", nil, fmt.Errorf("the answer of %s has no schema", r.name)
 	}
 	// Old records can need a version that was soft-deleted.
-	files, err := r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{registeredName, root.Schema.Schema}}, root, nil)
-	if err != nil {
-		return nil, 0, err
-	}
-	s, err := compile(strings.ToLower(root.Type.String()), files)
-	return s, sizeOf(files), err
+	files, err = r.appendReferences(sr.WithParams(ctx, sr.ShowDeleted), []File{{registeredName, root.Schema.Schema}}, root, nil)
+	return strings.ToLower(root.Type.String()), files, err
 }
 
 // subjectContext matches the context of a subject such as ":.staging:orders-value".
@@ -231,6 +246,8 @@ func (r *Registry) appendReferences(ctx context.Context, files []File, parent sr
 	return files, nil
 }
 
+var errNotFound = errors.New("not found")
+
 // outageError is a failure that requests for all other schemas would have, too.
 type outageError struct{ error }
 
@@ -243,7 +260,7 @@ func (r *Registry) explain(err error) error {
 		status := fmt.Sprintf("HTTP %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
 		switch code := answer.StatusCode; {
 		case code == http.StatusNotFound:
-			return fmt.Errorf("not found in %s", r.name)
+			return fmt.Errorf("%w in %s", errNotFound, r.name)
 		case code == http.StatusUnauthorized:
 			return outageError{describe("needs a valid user and password (%s)", status)}
 		case code == http.StatusForbidden: // the user may have access to other schemas

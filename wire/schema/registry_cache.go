@@ -21,25 +21,36 @@ const (
 
 	maxMisses  = 64 // failed requests of one idClass in one missWindow
 	missWindow = time.Minute
+
+	recheckInterval = 5 * time.Second        // between requests for a cached id that is in use
+	recheckPatience = 500 * time.Millisecond // sum of the waits for rechecks in one recheckInterval
+	maxRechecks     = 16                     // running at the same time
 )
 
 var errTooManyMisses = errors.New("the schema id was not looked up, because the schema registry lacks too many " +
 	"similar ids; the data may begin with a zero by chance")
 
-// cache decides when to ask the registry. A caller waits only for the first request for an id, and only while the
+// cache decides when to ask the registry. A caller waits for the first request for an id, and only while the
 // registry is up. Retries run in the background, while callers get the last error.
+//
+// A registry that was reset gives its ids to other schemas, so the cache rechecks the ids that are in use. While the
+// registry does not answer, the cached schemas stay valid.
 type cache struct {
 	load func(ID) loaded
 	now  func() time.Time
 
 	mu        sync.Mutex
-	schemas   map[cacheKey]loaded
+	schemas   map[cacheKey]*cached
 	bytes     int // sum over schemas
 	failures  map[cacheKey]failure
 	requests  map[cacheKey]*request
 	outage    failure         // zero while the registry is up
 	misses    map[idClass]int // failed and running requests until windowEnd
 	windowEnd time.Time
+
+	rechecks    int           // number of running rechecks
+	patience    time.Duration // time left for waits until patienceEnd
+	patienceEnd time.Time
 }
 
 type cacheKey struct {
@@ -59,6 +70,14 @@ type loaded struct {
 	bytes  int // of the texts; 0 unless all of them were fetched
 	err    error
 	down   bool // whether err concerns the whole registry
+
+	outdated func() bool // asks the registry whether the texts have changed; nil without texts
+}
+
+type cached struct {
+	loaded
+	recheckAt time.Time
+	rechecked chan struct{} // closed at the end of the running recheck; nil without one
 }
 
 type failure struct {
@@ -74,28 +93,79 @@ type request struct {
 func newCache(load func(ID) loaded) *cache {
 	return &cache{
 		load: load, now: time.Now, //nolint:forbidigo // tests use the clock of synctest
-		schemas: map[cacheKey]loaded{}, failures: map[cacheKey]failure{}, requests: map[cacheKey]*request{}, misses: map[idClass]int{},
+		schemas: map[cacheKey]*cached{}, failures: map[cacheKey]failure{}, requests: map[cacheKey]*request{}, misses: map[idClass]int{},
 	}
 }
 
-func (c *cache) lookup(ctx context.Context, part Part, id ID) (*Schema, error) {
+// lookup returns the schema of an id, and the size of the texts that were compiled for this call.
+func (c *cache) lookup(ctx context.Context, part Part, id ID) (_ *Schema, compiledBytes int, _ error) {
 	key := cacheKey{id.Number, id.GUID}
+	if done, patience := c.recheckIfDue(key); patience > 0 {
+		c.awaitRecheck(ctx, done, patience)
+	}
 	c.mu.Lock()
-	if cached, ok := c.schemas[key]; ok {
+	if entry, ok := c.schemas[key]; ok {
 		c.mu.Unlock()
-		return cached.schema, cached.err
+		return entry.schema, 0, entry.err
 	}
 	running, err := c.ask(key, idClass{part, (bits.Len32(uint32(id.Number)) + 7) / 8})
 	c.mu.Unlock()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	select {
 	case <-running.done:
-		return running.schema, running.err
+		return running.schema, running.bytes, running.err
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, 0, ctx.Err()
 	}
+}
+
+// recheckIfDue starts the recheck of a cached id, and returns how long the caller should wait for its end.
+func (c *cache) recheckIfDue(key cacheKey) (done <-chan struct{}, patience time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry, now := c.schemas[key], c.now()
+	if entry == nil || entry.outdated == nil || now.Before(entry.recheckAt) {
+		return nil, 0
+	}
+	if entry.rechecked == nil {
+		if c.rechecks == maxRechecks {
+			return nil, 0
+		}
+		c.rechecks++
+		entry.rechecked = make(chan struct{})
+		go c.recheck(key, entry)
+	}
+	if !now.Before(c.patienceEnd) {
+		c.patience, c.patienceEnd = recheckPatience, now.Add(recheckInterval)
+	}
+	return entry.rechecked, c.patience
+}
+
+func (c *cache) awaitRecheck(ctx context.Context, done <-chan struct{}, patience time.Duration) {
+	began := c.now()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.patience -= c.now().Sub(began)
+}
+
+func (c *cache) recheck(key cacheKey, entry *cached) {
+	outdated := entry.outdated()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if outdated && c.schemas[key] == entry {
+		c.evict(key)
+	}
+	c.rechecks--
+	close(entry.rechecked)
+	entry.rechecked, entry.recheckAt = nil, c.now().Add(recheckInterval)
 }
 
 // ask starts a request if one is due. It returns an error, or else the request to wait for. The caller holds mu.
@@ -132,7 +202,7 @@ func (c *cache) run(key cacheKey, class idClass, r *request, began time.Time) {
 	delete(c.requests, key)
 	c.outage = failure{}
 	switch now := c.now(); {
-	case r.err == nil || r.bytes > 0: // an id never changes its schema, so an error of the compiler is final
+	case r.err == nil || r.bytes > 0: // an error of the compiler is final for these texts
 		delete(c.failures, key)
 		c.store(key, r.loaded)
 	case r.down:
@@ -152,12 +222,16 @@ func (c *cache) run(key cacheKey, class idClass, r *request, began time.Time) {
 // store adds a schema, and evicts random others to make room.
 func (c *cache) store(key cacheKey, result loaded) {
 	c.bytes += result.bytes
-	for other, old := range c.schemas {
+	for other := range c.schemas {
 		if len(c.schemas) < maxCachedSchemas && c.bytes <= maxCachedBytes {
 			break
 		}
-		delete(c.schemas, other)
-		c.bytes -= old.bytes
+		c.evict(other)
 	}
-	c.schemas[key] = result
+	c.schemas[key] = &cached{loaded: result, recheckAt: c.now().Add(recheckInterval)}
+}
+
+func (c *cache) evict(key cacheKey) {
+	c.bytes -= c.schemas[key].bytes
+	delete(c.schemas, key)
 }

@@ -156,7 +156,7 @@ func TestRegistryThatHangsCostsOneWaitAndRecovers(t *testing.T) {
 		for i := range int32(1000) {
 			up.Store(i >= 900)
 			began := time.Now()
-			_, err := c.lookup(t.Context(), Value, ID{Number: 1 + i})
+			_, _, err := c.lookup(t.Context(), Value, ID{Number: 1 + i})
 			if i < 900 && err == nil || i > 910 && err != nil {
 				t.Fatalf("error of lookup %d = %v; the registry is up from 900", i, err)
 			}
@@ -183,13 +183,13 @@ func TestCallersShareOneRequestAndFindSchemaThatIsRegisteredLater(t *testing.T) 
 		for range 10 {
 			callers.Go(func() {
 				for range 15 {
-					_, _ = c.lookup(t.Context(), Value, ID{Number: 1})
+					_, _, _ = c.lookup(t.Context(), Value, ID{Number: 1})
 					time.Sleep(time.Second)
 				}
 			})
 		}
 		callers.Wait()
-		if _, err := c.lookup(t.Context(), Value, ID{Number: 1}); err != nil || requests.Load() != 2 {
+		if _, _, err := c.lookup(t.Context(), Value, ID{Number: 1}); err != nil || requests.Load() != 2 {
 			t.Errorf("error and requests = %v, %d; want none, 2", err, requests.Load())
 		}
 	})
@@ -237,7 +237,7 @@ func TestCacheOfSchemasIsBounded(t *testing.T) {
 	for size, want := range map[int]int{1: maxCachedSchemas, MaxBytes: maxCachedBytes / MaxBytes} {
 		c := newCache(func(ID) loaded { return loaded{schema: &Schema{}, bytes: size} })
 		for i := range int32(want + 10) {
-			if _, err := c.lookup(t.Context(), Value, ID{Number: 1 + i}); err != nil {
+			if _, _, err := c.lookup(t.Context(), Value, ID{Number: 1 + i}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -277,4 +277,56 @@ func TestRegistryWithTransportNeedsNoURL(t *testing.T) {
 	}
 	_, err := r.ByID(t.Context(), ID{Number: id + 1})
 	wantError(t, "an unknown id", err, "not found in the built-in schema registry")
+}
+
+func TestCacheFollowsRegistryThatWasReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		status, field := http.StatusOK, "x"
+		d := Decoder{Registry: connect(t, RegistryConfig{Transport: handlerTransport{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if w.WriteHeader(status); strings.HasPrefix(r.URL.Path, "/schemas") {
+				fmt.Fprintf(w, `{"schema":%q,"references":[{"name":"geo.Point","subject":"p","version":1}]}`, recordOf(`"geo.Point"`))
+			} else {
+				fmt.Fprintf(w, `{"schema":%q}`, strings.Replace(avscPoint, `"x"`, `"`+field+`"`, 1))
+			}
+		})}})}
+		for i, step := range []struct {
+			status      int
+			field, want string
+			compiles    bool
+		}{
+			{http.StatusOK, "x", `{"f":{"x":1}}`, true},
+			{http.StatusOK, "x", `{"f":{"x":1}}`, false},
+			{http.StatusServiceUnavailable, "", `{"f":{"x":1}}`, false},
+			{http.StatusOK, "y", `{"f":{"y":1}}`, true},
+			{http.StatusNotFound, "", "", false},
+		} {
+			status, field = step.status, step.field
+			got := d.Decode(t.Context(), nil, Value, schematest.Prefix(1, 2), nil)
+			if compiles := got.Work > len(got.JSON); string(got.JSON) != step.want || compiles != step.compiles {
+				t.Errorf("step %d: value = %s, %v, compiled %v; want %s, %v", i, got.JSON, got.Err, compiles, step.want, step.compiles)
+			}
+			time.Sleep(recheckInterval)
+		}
+	})
+}
+
+func TestRechecksThatHangCostOneShortWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var rechecks atomic.Int64
+		c := newCache(func(ID) loaded {
+			return loaded{schema: &Schema{}, outdated: func() bool { rechecks.Add(1); <-t.Context().Done(); return false }}
+		})
+		began := time.Now()
+		for range 2 {
+			for i := range int32(100) {
+				if _, _, err := c.lookup(t.Context(), Value, ID{Number: 1 + i}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(recheckInterval)
+		}
+		if waited := time.Since(began) - 2*recheckInterval; waited != recheckPatience || rechecks.Load() != maxRechecks {
+			t.Errorf("waits and rechecks = %v, %d; want %v, %d", waited, rechecks.Load(), recheckPatience, maxRechecks)
+		}
+	})
 }

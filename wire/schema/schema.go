@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -45,10 +46,11 @@ type Schema struct {
 	kind  string
 	codec codec
 	named bool // whether the user has chosen the Protobuf message, so that message indexes do not apply
+	notes []string
 }
 
 type codec interface {
-	decode(dst, payload []byte) ([]byte, error)
+	decode(o output, payload []byte) (output, error)
 	encode(dst, json []byte) ([]byte, error)
 }
 
@@ -91,9 +93,10 @@ func compile(kind string, files []File) (_ *Schema, err error) {
 	compiling.Lock()
 	defer compiling.Unlock()
 	var c codec
+	var notes []string
 	switch kind {
 	case typeAvro:
-		c, err = compileAvro(files)
+		c, notes, err = compileAvro(files)
 	case typeProtobuf:
 		c, err = compileProtobuf(files)
 	default:
@@ -102,7 +105,7 @@ func compile(kind string, files []File) (_ *Schema, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{kind: kind, codec: c}, nil
+	return &Schema{kind: kind, codec: c, notes: slices.Clip(notes)}, nil
 }
 
 func checkSize(files []File) error {
@@ -145,14 +148,34 @@ func findFile(files []File, name string) (found File, ok bool) {
 // Type returns "avro", "protobuf" or "json".
 func (s *Schema) Type() string { return s.kind }
 
+// Notes returns sentences about parts of the schema that are ignored, although its author hardly meant that.
+func (s *Schema) Notes() []string { return s.notes }
+
 // Decode appends the payload as compact JSON to dst. The payload has neither a prefix nor message indexes. After an
 // error, the result is nil.
-func (s *Schema) Decode(dst, payload []byte) (_ []byte, err error) {
-	defer guard(&err)
-	if dst, err = s.codec.decode(dst, payload); err != nil {
-		return nil, err
+func (s *Schema) Decode(dst, payload []byte) ([]byte, error) {
+	result := s.decode(dst, payload, 0)
+	return result.JSON, result.Err
+}
+
+// decode stops after about maxBytes of JSON, unless maxBytes is 0.
+func (s *Schema) decode(dst, payload []byte, maxBytes int) (result Decoded) {
+	defer guard(&result.Err)
+	o := newOutput(dst, payload)
+	if maxBytes > 0 {
+		o.cutAt = len(dst) + maxBytes
 	}
-	return dst, nil
+	o, result.Err = s.codec.decode(o, payload)
+	result.Type, result.Notes, result.Work = s.kind, s.notes, len(o.out)-len(dst)+o.effort
+	if o.note != "" {
+		result.Notes = append(result.Notes, o.note)
+	}
+	if o.cut {
+		result.Beginning = o.out[:o.cutAt]
+	} else if result.Err == nil {
+		result.JSON = o.out
+	}
+	return result
 }
 
 // Encode appends the payload for a JSON value to dst. The result is nil only after an error, so that an empty payload

@@ -156,6 +156,53 @@ func TestLocalSchemaReadsDataWithAndWithoutPrefix(t *testing.T) {
 	wantError(t, "wrong indexes", d.Decode(t.Context(), nil, Value, schematest.Prefix(1, 2, 18), nil).Err, "indexes [9]")
 }
 
+func TestAvroThatFitsWithAndWithoutPrefixIsAmbiguous(t *testing.T) {
+	s := mustParse(t, "a.avsc", `{"type":"record","name":"U","fields":[{"name":"id","type":"int"},{"name":"name","type":"string"},
+		{"name":"tags","type":{"type":"array","items":"string"}}]}`)
+	const ada, admin = `{"id":0,"name":"Ada","tags":["admin"]}`, `{"id":1,"name":"admin","tags":[]}`
+	data, raw := mustEncode(t, s, ada), mustParse(t, "a.avsc", `"bytes"`)
+	for _, c := range []struct {
+		schema    *Schema
+		prefix    Prefix
+		data      []byte
+		want      string
+		ambiguous bool
+	}{
+		{s, PrefixAuto, data, ada, true},
+		{s, PrefixAbsent, data, ada, false},
+		{s, PrefixPresent, data, admin, false},
+		{s, PrefixAuto, schematest.Prefix(1<<30, data...), ada, false},
+		{s, PrefixAbsent, schematest.Prefix(1, data...), "", false},
+		{s, PrefixPresent, mustEncode(t, s, admin), "", false},
+		{raw, PrefixAuto, schematest.Prefix(100_001, 7), `"Bw=="`, true},
+	} {
+		got := Decoder{Key: c.schema, KeyPrefix: c.prefix}.Decode(t.Context(), make([]byte, 0, 100), Key, c.data, nil)
+		if string(got.JSON) != c.want || got.Ambiguous != c.ambiguous || (got.Err != nil) != (c.want == "") {
+			t.Errorf("decode %x with prefix %d = %s, %v, ambiguous %v; want %s, %v", c.data, c.prefix, got.JSON, got.Err, got.Ambiguous, c.want, c.ambiguous)
+		}
+	}
+}
+
+func TestDecoderStopsAtMaxJSONBytes(t *testing.T) {
+	for s, text := range map[*Schema]string{
+		mustParse(t, "a.avsc", `{"type":"array","items":"null"}`): "[" + strings.Repeat("null,", 1000) + "null]",
+		mustParse(t, "a.proto", protoAll):                         `{"many":[` + strings.Repeat("{},", 1000) + "{}]}",
+		mustParse(t, "a.json", "{}"):                              `"` + strings.Repeat("\x7f", 1000) + `"`,
+	} {
+		data := mustEncode(t, s, text)
+		whole := Decoder{Value: s}.Decode(t.Context(), nil, Value, data, nil)
+		got := Decoder{Value: s, MaxJSONBytes: 300}.Decode(t.Context(), nil, Value, data, nil)
+		if got.Err == nil || got.JSON != nil || !bytes.Equal(got.Beginning, whole.JSON[:300]) || got.Work > whole.Work/10 {
+			t.Errorf("%s: beginning = %s, %v for %d of %d units of work; want 300 bytes and an error for a tenth", s.kind, got.Beginning, got.Err, got.Work, whole.Work)
+		}
+	}
+}
+
+func decodeUnguarded(c codec, payload []byte) ([]byte, error) {
+	o, err := c.decode(newOutput(nil, payload), payload)
+	return o.out, err
+}
+
 // FuzzDecodedValueEncodesAgain calls the codecs directly, so that guard hides no panic.
 func FuzzDecodedValueEncodesAgain(f *testing.F) {
 	var codecs []codec
@@ -178,7 +225,7 @@ func FuzzDecodedValueEncodesAgain(f *testing.F) {
 		if fields, ok := Fields(data); ok && !json.Valid(fields) {
 			t.Errorf("fields = %s, want JSON", fields)
 		}
-		first, err := c.decode(nil, data)
+		first, err := decodeUnguarded(c, data)
 		if err != nil {
 			return
 		}
@@ -187,7 +234,7 @@ func FuzzDecodedValueEncodesAgain(f *testing.F) {
 			t.Fatalf("encode %s: %v", first, err)
 		}
 		// The limit of the output depends on the size of the payload, which can shrink.
-		if second, err := c.decode(nil, payload); len(first) < 100_000 && !sameJSON(first, second) {
+		if second, err := decodeUnguarded(c, payload); len(first) < 100_000 && !sameJSON(first, second) {
 			t.Errorf("value after encoding = %s, %v; want %s", second, err, first)
 		}
 	})
@@ -204,7 +251,7 @@ func FuzzAnySchemaDecodesToJSON(f *testing.F) {
 		if err != nil {
 			return
 		}
-		got, err := s.codec.decode(nil, payload)
+		got, err := decodeUnguarded(s.codec, payload)
 		if err == nil && checkJSON(got) != nil {
 			t.Errorf("decoded = %q, want JSON", got)
 		}
