@@ -50,7 +50,7 @@ var mayImport = map[string][]string{
 	"wire/schema":            {"wire/record"},
 	"wire/schema/definition": {"wire/schema"},
 	"wire/schema/schematest": {},
-	"wire/jsonl":             {"wire/record", "wire/schema"},
+	"wire/jsonl":             {"wire/amount", "wire/record", "wire/schema"},
 	"wire/client":            {"wire", "wire/record", "wire/sasl"},
 
 	"storage":                         {"wire", "wire/record", "storage/disk", "storage/journal", "storage/wal"},

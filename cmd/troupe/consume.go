@@ -62,7 +62,9 @@ writes a record that it cannot decode as bytes, names the cause on stderr, and c
 ` + registryHelp + `
 
 --where compares a field of the value with = != < <= > or >=, as in customer.id=7 or 'items.0.price<0'. A record must
-meet all conditions, and --max-messages counts only such records. Values that are not JSON are named on stderr.
+meet all conditions, and --max-messages counts only such records. Numbers, durations (took>5s) and times (at>-1h,
+at>=2026-01-31T09:00:00Z; UTC without a zone) are compared by their meaning, and a value in quotes as text. Stderr
+counts the values that cannot be compared.
 
 --until ends each partition before an offset, or before its first record at or after a time. It implies
 --exit-at-end, and also --from-beginning unless another start is given.
@@ -95,7 +97,7 @@ func newConsume(std streams) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		output, err := flags.renderer(cmd, std.err)
+		output, err := flags.renderer(cmd, std)
 		if err != nil {
 			return err
 		}
@@ -151,7 +153,7 @@ func (f *consumeFlags) add(cmd *cobra.Command) {
 	set.BoolVar(&f.readUncommitted, "read-uncommitted", false, "also write records of open and aborted transactions")
 	set.StringVar(&f.until, "until", "", "end before this `offset` or time")
 	set.StringArrayVar(&f.where, "where", nil, "write only records whose value meets this `condition`; may be repeated")
-	f.schemas.add(set)
+	f.schemas.addForConsume(cmd)
 	completeFlagWith(cmd, "group", ofFlag(completeGroups(&f.bootstrap, anyNumber)))
 }
 

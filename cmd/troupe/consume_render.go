@@ -41,15 +41,16 @@ type renderer struct {
 	unreadable tally          // records that could not be decoded or compared
 	uncompared tally          // records whose values the filters could not see
 	unnamed    int64          // number of unreadable records that stderr does not name
+	remarks    tally          // keys and values that were read, but perhaps not as the user expects
 
 	key, value []byte // memory for decoded parts
 	headers    []record.RecordHeader
 }
 
 // renderer returns the renderer for the flags.
-func (f *consumeFlags) renderer(cmd *cobra.Command, stderr io.Writer) (_ *renderer, err error) {
+func (f *consumeFlags) renderer(cmd *cobra.Command, std streams) (_ *renderer, err error) {
 	r := &renderer{
-		showsKey: f.json || strings.Contains(f.format, "%k"), keepsUndecodable: f.group != "", stderr: stderr,
+		showsKey: f.json || strings.Contains(f.format, "%k"), keepsUndecodable: f.group != "", stderr: std.err,
 	}
 	switch {
 	case f.json && f.format != "":
@@ -62,7 +63,7 @@ func (f *consumeFlags) renderer(cmd *cobra.Command, stderr io.Writer) (_ *render
 		r.format = writeValue
 	}
 	for _, condition := range f.where {
-		filter, err := jsonl.ParseFilter(condition)
+		filter, err := jsonl.ParseFilter(condition, std.now())
 		if err != nil {
 			return nil, usagef("--where %s: %w; a shell needs quotes around < and >", condition, err)
 		}
@@ -74,7 +75,12 @@ func (f *consumeFlags) renderer(cmd *cobra.Command, stderr io.Writer) (_ *render
 			return nil, usagef("--%[1]s-message needs --%[1]s-schema; with a registry, each record names its message", p.name)
 		}
 	}
-	r.schemas, err = f.schemas.open(cmd)
+	if r.schemas, err = f.schemas.open(cmd); err != nil {
+		return nil, err
+	}
+	if r.schemas.KeyPrefix, err = f.schemas.key.parsePrefix(); err == nil {
+		r.schemas.ValuePrefix, err = f.schemas.value.parsePrefix()
+	}
 	return r, err
 }
 
@@ -90,7 +96,7 @@ func (r *renderer) render(ctx context.Context, dst []byte, rec *client.Record) (
 	}
 	key, value := jsonl.Part{Bytes: rec.Key}, jsonl.Part{Bytes: rec.Value}
 	if decodes {
-		value = r.decode(ctx, &r.value, schema.Value, rec.Value)
+		value = r.decode(ctx, rec, &r.value, schema.Value, rec.Value)
 	}
 	if value.Error != "" && ctx.Err() == nil {
 		r.report(rec, "cannot decode the value: "+value.Error)
@@ -99,7 +105,7 @@ func (r *renderer) render(ctx context.Context, dst []byte, rec *client.Record) (
 		return dst, false
 	}
 	if decodes && r.showsKey {
-		key = r.decode(ctx, &r.key, schema.Key, rec.Key)
+		key = r.decode(ctx, rec, &r.key, schema.Key, rec.Key)
 	}
 	if key.Error != "" && value.Error == "" && ctx.Err() == nil {
 		r.report(rec, "cannot decode the key: "+key.Error)
@@ -116,14 +122,41 @@ func (r *renderer) render(ctx context.Context, dst []byte, rec *client.Record) (
 	return line.Append(dst), true
 }
 
-func (r *renderer) decode(ctx context.Context, memory *[]byte, part schema.Part, data []byte) jsonl.Part {
+func (r *renderer) decode(ctx context.Context, rec *client.Record, memory *[]byte, part schema.Part, data []byte) jsonl.Part {
 	decoded := r.schemas.Decode(ctx, (*memory)[:0], part, data, r.headers)
-	if decoded.JSON != nil {
+	switch {
+	case decoded.JSON != nil:
 		*memory = decoded.JSON
-	} else if part == schema.Value && r.schemas.Registry != nil && decoded.Err == nil && !utf8.Valid(data) {
+		for _, text := range decoded.Notes {
+			r.remark(rec, part, text)
+		}
+		if decoded.Ambiguous {
+			r.remark(rec, part, ambiguity(part, decoded.ID != nil))
+		}
+	case part == schema.Key || r.schemas.Registry == nil || decoded.Err != nil || data == nil:
+	case utf8.Valid(data):
+		r.remark(rec, part, "it has no schema id, so it is plain text that no schema has decoded")
+	default:
 		return jsonl.Part{Bytes: data, Error: "it has no schema id in a prefix or a header"}
 	}
 	return jsonl.NewPart(data, decoded)
+}
+
+// ambiguity returns the remark about data that has two readings.
+func ambiguity(part schema.Part, readWithID bool) string {
+	reading := "without"
+	if readWithID {
+		reading = "with"
+	}
+	return fmt.Sprintf("it fits the schema both with and without a schema id in its first 5 bytes, and is read %s one; "+
+		"choose with --%v-prefix yes or no", reading, part)
+}
+
+// remark counts a remark about a key or a value, and names the first record with this remark on stderr.
+func (r *renderer) remark(rec *client.Record, part schema.Part, text string) {
+	if text = part.String() + ": " + text; r.remarks.add(text) == 1 {
+		r.note("%v at offset %d: %s", partitionRef{rec.Topic, rec.Partition}, rec.Offset, text)
+	}
 }
 
 // partText returns what a format writes for a part. Undecodable bytes are escaped, so they take one line like the others.
@@ -160,7 +193,19 @@ func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl
 	document := partText(value)
 	r.compared++
 	r.unseen = slices.DeleteFunc(r.unseen, func(f jsonl.Filter) bool { return f.HasField(document) })
-	return !slices.ContainsFunc(r.filters, func(f jsonl.Filter) bool { return !f.MatchValid(document) })
+	var cause error
+	for _, filter := range r.filters {
+		match, err := filter.Match(document)
+		if err == nil && !match {
+			return false // whatever the other filters say
+		}
+		cause = cmp.Or(cause, err)
+	}
+	if cause != nil {
+		r.report(rec, cause.Error())
+		r.uncompared.add(cause.Error())
+	}
+	return cause == nil
 }
 
 // report counts an unreadable record, and names it on stderr within the limits.
@@ -174,6 +219,16 @@ func (r *renderer) report(rec *client.Record, cause string) {
 
 // summarize writes to stderr what the output alone does not show.
 func (r *renderer) summarize() {
+	others := r.remarks.all
+	for _, text := range slices.Sorted(maps.Keys(r.remarks.byCause)) {
+		n := r.remarks.byCause[text]
+		if others -= n; n > 1 {
+			r.note("%s in all: %s", plural(n, "record"), text)
+		}
+	}
+	if others > 0 {
+		r.note("%s not shown here", plural(others, "more note"))
+	}
 	if r.unnamed > 0 {
 		r.note("%s not named here; --json without --where shows them all", plural(r.unnamed, "more record"))
 	}

@@ -30,6 +30,8 @@ type partEncoder struct {
 
 	chosen   *schema.Schema // schema that the flags name; nil before the first use
 	chosenID schema.ID
+
+	remarks tally
 }
 
 // encoder returns the encoder for the flags.
@@ -94,12 +96,26 @@ func (e *partEncoder) bytesOf(ctx context.Context, r *client.Record, p *jsonl.Pa
 			"or export without these flags", e.name)
 	case p.JSON != nil:
 		return p.JSON, nil
-	case e.always && p.Bytes != nil && p.Error == "" && utf8.Valid(p.Bytes): // a string is JSON, too
-		if _, _, encoded := schema.Identify(e.part, p.Bytes, headers); !encoded {
-			return e.encode(ctx, r, jsonl.AppendBytes(nil, p.Bytes), p.Schema)
-		}
+	case !hasSchemas || p.Bytes == nil:
+		return p.Bytes, nil
+	}
+	switch _, _, encoded := schema.Identify(e.part, p.Bytes, headers); {
+	case !encoded && e.always && p.Error == "" && utf8.Valid(p.Bytes): // a string is JSON, too
+		return e.encode(ctx, r, jsonl.AppendBytes(nil, p.Bytes), p.Schema)
+	case !encoded:
+		e.remark(ctx, "a string or bytes are not encoded, but written as they are, without a schema id; "+
+			"to have a document encoded, write it without quotes around it")
+	case e.subject != "" || e.id != 0:
+		e.remark(ctx, "bytes that have a schema id are not encoded again, and keep that id; to change it, export with the schema flags")
 	}
 	return p.Bytes, nil
+}
+
+// remark writes a note to stderr, unless an earlier record has caused the same note.
+func (e *partEncoder) remark(ctx context.Context, text string) {
+	if e.remarks.add(text) == 1 {
+		note(ctx, "%s: %s", e.name, text)
+	}
 }
 
 // encode encodes a document, and sets the record's header for the schema.
@@ -107,6 +123,9 @@ func (e *partEncoder) encode(ctx context.Context, r *client.Record, document []b
 	found, id, err := e.find(ctx, r.Topic, exported)
 	if err != nil {
 		return nil, fmt.Errorf("find the schema of the %s: %w", e.name, err)
+	}
+	for _, text := range found.Notes() {
+		e.remark(ctx, text)
 	}
 	id.InHeader = e.inHeader || exported.InHeader
 	data := id.AppendPrefix(make([]byte, 0, len(document)))
@@ -140,7 +159,29 @@ func (e *partEncoder) find(ctx context.Context, topic string, exported jsonl.Sch
 	default:
 		e.chosen, e.chosenID, err = e.schemas.Registry.BySubject(ctx, cmp.Or(e.subject, topic+"-"+e.name), e.message)
 	}
-	return e.chosen, e.chosenID, err
+	if err != nil || e.chosen.Type() != "protobuf" || !strings.EqualFold(exported.Type, "protobuf") {
+		return e.chosen, e.chosenID, err
+	}
+	return e.messageAt(ctx, exported.Message)
+}
+
+// messageAt returns the message of the chosen schema for an exported line, unless a flag names the message. A line has
+// only the position of its message, and another schema may have another message there. So stderr names the result.
+func (e *partEncoder) messageAt(ctx context.Context, indexes []int) (*schema.Schema, schema.ID, error) {
+	id := e.chosenID
+	found, err := e.chosen.WithIndexes(indexes)
+	if err != nil {
+		return nil, id, fmt.Errorf("%w; choose a message with --%s-message", err, e.name)
+	}
+	id.Message = found.Indexes()
+	name, oneOfSeveral := found.Message()
+	switch byPosition := oneOfSeveral && e.message == ""; {
+	case len(indexes) == 0 && byPosition:
+		e.remark(ctx, fmt.Sprintf("lines that name no message are encoded as %s; --%s-message chooses another", name, e.name))
+	case len(indexes) > 0 && (byPosition || !slices.Equal(indexes, id.Message)):
+		e.remark(ctx, fmt.Sprintf("lines with the message %v are encoded as %s, which is %v in this schema", indexes, name, id.Message))
+	}
+	return found, id, nil
 }
 
 // byID returns the schema in the file, or else the schema with the id in the flags.

@@ -30,6 +30,7 @@ type partFlags struct {
 	name    string // "key" or "value", with which the flags begin
 	files   []string
 	message string
+	prefix  string // only for consume
 	subject string // only for produce
 	id      int32  // only for produce
 }
@@ -41,6 +42,27 @@ func (f *schemaFlags) add(set *pflag.FlagSet) {
 		set.StringArrayVar(&p.files, p.name+"-schema", nil, ".avsc, .proto or .json `file` for the "+p.name+"s; repeat it for imported files")
 		set.StringVar(&p.message, p.name+"-message", "", "`name` of the Protobuf message of the "+p.name+"s, if it is not the first")
 	}
+}
+
+// addForConsume adds the flags of add, and those that say how to read records with a file.
+func (f *schemaFlags) addForConsume(cmd *cobra.Command) {
+	f.add(cmd.Flags())
+	for _, p := range []*partFlags{&f.key, &f.value} {
+		cmd.Flags().StringVar(&p.prefix, p.name+"-prefix", "auto", "whether the "+p.name+"s begin with a schema id: `yes`, no or auto")
+		completeFlag(cmd, p.name+"-prefix", "yes", "no", "auto")
+	}
+}
+
+// parsePrefix parses --key-prefix or --value-prefix.
+func (p *partFlags) parsePrefix() (schema.Prefix, error) {
+	prefix, ok := map[string]schema.Prefix{"auto": schema.PrefixAuto, "yes": schema.PrefixPresent, "no": schema.PrefixAbsent}[p.prefix]
+	switch {
+	case !ok:
+		return 0, usagef("--%s-prefix %s: write yes, no or auto", p.name, p.prefix)
+	case prefix != schema.PrefixAuto && len(p.files) == 0:
+		return 0, usagef("--%[1]s-prefix needs --%[1]s-schema", p.name)
+	}
+	return prefix, nil
 }
 
 // addForProduce adds the flags of add, and those that choose a schema of the registry.

@@ -20,6 +20,7 @@ type content struct {
 
 	Schema  string // id of the schema that the record names, or ""
 	Problem string // why it is not decoded, or ""
+	Note    string // what the reader of the decoded JSON must know, or ""
 	Fields  string // JSON with the field numbers, if it is not decoded and has the form of Protobuf
 }
 

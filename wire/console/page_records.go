@@ -94,9 +94,10 @@ func (c *Console) readRecords(r *http.Request, page *recordsPage) error {
 		return err
 	}
 	page.Records = interleave(found, page.Records, q.Newest())
+	dec := c.newDecoder(maxShownBytes) // more than a list shows, to notice most records that do not fit their schema
 	for i := range page.Records {
 		row := &page.Records[i]
-		c.show(r.Context(), topics, page.Topic.ID, row, shownBytes)
+		dec.show(r.Context(), topics, page.Topic.ID, row, shownBytes)
 		page.Keys, page.Headers = page.Keys || row.KeyBytes > 0, page.Headers || len(row.Headers)+row.MoreHeaders > 0
 	}
 	page.Searched = q.seen + page.Seen

@@ -22,6 +22,10 @@ const (
 	// downloadPatience is how long a download waits for a leader, or for the end of a transaction.
 	downloadPatience = 20 * time.Second
 	downloadPause    = 100 * time.Millisecond // between two attempts
+
+	// A download may be of any size, so each record adds to the budget. The JSON of ordinary records is far smaller.
+	workPerRecord = 16 << 10
+	workPerByte   = 32
 )
 
 var (
@@ -168,7 +172,7 @@ func (d *download) writePiece(ctx context.Context, left *wire.BrowseRange, p *wi
 		if err == nil {
 			err = d.writeRecord(ctx, left.Partition, &rec)
 		}
-		if err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 	}
@@ -176,24 +180,30 @@ func (d *download) writePiece(ctx context.Context, left *wire.BrowseRange, p *wi
 	return nil
 }
 
-// writeRecord writes a record unless the filter excludes it. A value that cannot be decoded may match, so it is written with the cause.
+// writeRecord writes a record unless the filter excludes it. A value that cannot be compared may match, so it is written with the cause.
 func (d *download) writeRecord(ctx context.Context, partition int32, rec *record.Record) error {
 	line := jsonl.Line{
 		Topic: d.topic, Partition: partition, Offset: int64(rec.Offset), Timestamp: rec.Timestamp,
 		Key: jsonl.Part{Bytes: rec.Key}, Value: jsonl.Part{Bytes: rec.Value}, Headers: rec.Headers,
 	}
+	d.budget = min(max(d.budget, 0)+workPerRecord+workPerByte*storedBytes(rec), requestWork)
+	d.maxJSONBytes = min(d.budget, wholeBytes)
+	var value schema.Decoded
+	if d.filters || d.decodes {
+		value = d.decodeValue(ctx, rec)
+	}
 	if d.filters {
-		if match, cause := d.matches(ctx, rec); cause != nil && !errors.Is(cause, errNotJSON) {
+		if match, cause := d.matches(rec.Value, value); cause != nil && !errors.Is(cause, errNotJSON) {
 			line.Value.Error = cause.Error()
 		} else if !match {
 			return nil
 		}
 	}
 	if d.decodes {
-		line.Key = jsonl.NewPart(rec.Key, d.console.decode(ctx, nil, schema.Key, rec.Key, rec.Headers))
+		line.Key = jsonl.NewPart(rec.Key, d.decode(ctx, nil, schema.Key, rec.Key, rec.Headers))
 	}
 	if d.decodes && line.Value.Error == "" {
-		line.Value = jsonl.NewPart(rec.Value, d.console.decode(ctx, nil, schema.Value, rec.Value, rec.Headers))
+		line.Value = jsonl.NewPart(rec.Value, value)
 	}
 	d.line = line.Append(d.line[:0])
 	d.written += int64(len(d.line))

@@ -20,7 +20,7 @@ type recordRow struct {
 	Partition int32
 	wire.BrowsedRecord
 
-	KeyContent, ValueContent content // see Console.show
+	KeyContent, ValueContent content // see decoder.show
 }
 
 // gap is a partition that could not be read.

@@ -14,11 +14,14 @@ import (
 // scan reads many records of a topic in pieces, for a search by a field or for a download. The leaders filter by key, text
 // and header. This broker compares the field, so the leaders need no schemas.
 type scan struct {
+	*decoder
+
 	console *Console
 	topics  Topics
 	ask     wire.Browse // request for the next piece, without its range
 	filter  jsonl.Filter
 	decoded []byte // memory for the JSON of a value
+	largest int    // size of the largest key or value of the last piece; 0 before the first piece
 }
 
 const (
@@ -27,45 +30,57 @@ const (
 )
 
 func (c *Console) newScan(topics Topics, topic wire.TopicID, q recordsQuery) (*scan, error) {
-	s := &scan{console: c, topics: topics, ask: q.browse(topic, nil, pageRecords)}
+	s := &scan{decoder: c.newDecoder(wholeBytes), console: c, topics: topics, ask: q.browse(topic, nil, pageRecords)}
 	if q.Field != "" {
 		var err error
-		if s.filter, err = jsonl.ParseFilter(q.Field); err != nil {
+		if s.filter, err = jsonl.ParseFilter(q.Field, c.config.Now()); err != nil {
 			return nil, wire.Errorf(wire.InvalidRequest, "%.50q is not a filter: %v", q.Field, err)
 		}
 	}
 	return s, nil
 }
 
-// piece reads the next records of a range. After large records, it asks for fewer, so that the leader seldom shortens one.
+// piece reads the next records of a range. After large records, it asks for fewer, so that the leader seldom shortens one,
+// and so that they fit into the budget.
 func (s *scan) piece(ctx context.Context, r wire.BrowseRange) wire.BrowsedPartition {
+	if s.largest > 0 {
+		s.ask.Limit = min(max(min(pieceBytes/2, s.budget)/s.largest, 1), maxPieceRecords)
+	}
 	s.ask.Ranges, s.ask.Cut = []wire.BrowseRange{r}, pieceBytes/s.ask.Limit
 	p := s.topics.Browse(ctx, &s.ask)[0]
-	largest := 1
+	s.largest = 1
 	for i := range p.Records {
-		largest = max(largest, int(p.Records[i].KeyBytes), int(p.Records[i].ValueBytes))
+		s.largest = max(s.largest, int(p.Records[i].KeyBytes), int(p.Records[i].ValueBytes))
 	}
-	s.ask.Limit = min(max(pieceBytes/2/largest, 1), maxPieceRecords)
 	return p
+}
+
+// decodeValue decodes the value of a record. The JSON is valid until the next call.
+func (s *scan) decodeValue(ctx context.Context, rec *record.Record) schema.Decoded {
+	d := s.decode(ctx, s.decoded[:0], schema.Value, rec.Value, rec.Headers)
+	if d.JSON != nil {
+		s.decoded = d.JSON
+	} else if d.Beginning != nil {
+		s.decoded = d.Beginning
+	}
+	return d
 }
 
 var errNotJSON = errors.New("the value is not JSON, and names no schema")
 
-// matches reports whether the value of a record meets the filter. It returns an error if it cannot compare the value.
-func (s *scan) matches(ctx context.Context, rec *record.Record) (bool, error) {
-	if rec.Value == nil {
+// matches reports whether a value meets the filter. It returns an error if it cannot compare the value.
+func (s *scan) matches(value []byte, d schema.Decoded) (bool, error) {
+	switch {
+	case value == nil:
 		return false, nil
-	}
-	switch d := s.console.decode(ctx, s.decoded[:0], schema.Value, rec.Value, rec.Headers); {
 	case d.JSON != nil:
-		s.decoded = d.JSON
-		return s.filter.Match(d.JSON), nil
+		return s.filter.Match(d.JSON)
 	case d.Err != nil:
 		return false, d.Err
-	case !json.Valid(rec.Value):
+	case !json.Valid(value):
 		return false, errNotJSON
 	}
-	return s.filter.Match(rec.Value), nil
+	return s.filter.Match(value)
 }
 
 var errRemoved = wire.Errorf(wire.OffsetOutOfRange, "retention or compaction has just removed the record")

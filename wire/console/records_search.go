@@ -23,7 +23,7 @@ type fieldSearch struct {
 }
 
 // run is like Topics.Browse, but returns only records that meet the filter. A console runs one search at a time, so searches
-// use one core at most.
+// use one core at most. Each partition gets an equal share of the time and of the budget that are left.
 func (s *fieldSearch) run(ctx context.Context, ranges []wire.BrowseRange) ([]wire.BrowsedPartition, error) {
 	select {
 	case s.console.searching <- struct{}{}:
@@ -35,12 +35,15 @@ func (s *fieldSearch) run(ctx context.Context, ranges []wire.BrowseRange) ([]wir
 	browsed, end := make([]wire.BrowsedPartition, len(ranges)), s.console.config.Now().Add(searchTime)
 	for i, r := range ranges {
 		now := s.console.config.Now()
+		reserved := s.budget - s.budget/(len(ranges)-i)
+		s.budget -= reserved
 		browsed[i] = s.partition(ctx, r, now.Add(end.Sub(now)/time.Duration(len(ranges)-i)))
+		s.budget += reserved
 	}
 	return browsed, nil
 }
 
-// partition searches at least one piece of a range, and further pieces until the given time.
+// partition searches a range until the budget is used up. After the given time, it begins no further piece.
 func (s *fieldSearch) partition(ctx context.Context, r wire.BrowseRange, until time.Time) (all wire.BrowsedPartition) {
 	all.From = beyondEnd
 	for {
@@ -56,7 +59,7 @@ func (s *fieldSearch) partition(ctx context.Context, r wire.BrowseRange, until t
 		} else {
 			r.From = p.Before
 		}
-		if p.From >= p.Before || len(all.Records) >= s.limit || !s.console.config.Now().Before(until) {
+		if p.From >= p.Before || len(all.Records) >= s.limit || s.budget <= 0 || !s.console.config.Now().Before(until) {
 			break
 		}
 	}
@@ -66,15 +69,15 @@ func (s *fieldSearch) partition(ctx context.Context, r wire.BrowseRange, until t
 	return all
 }
 
-// appendMatches appends the matches of a piece in the order of the search. If it reaches the limit, it reduces the range of the
-// piece to the part that it has searched.
+// appendMatches appends the matches of a piece in the order of the search. At the limit or the end of the budget, it reduces
+// the range of the piece to the part that it has searched.
 func (s *fieldSearch) appendMatches(ctx context.Context, found []wire.BrowsedRecord, partition int32, p *wire.BrowsedPartition) []wire.BrowsedRecord {
 	if s.ask.Backwards {
 		slices.Reverse(p.Records)
 	}
 	for i := range p.Records {
 		switch r := &p.Records[i]; {
-		case len(found) < s.limit:
+		case len(found) < s.limit && s.budget > 0:
 			if s.selects(ctx, partition, r) {
 				found = append(found, shortened(*r))
 			}
@@ -96,7 +99,8 @@ func (s *fieldSearch) selects(ctx context.Context, partition int32, r *wire.Brow
 	}
 	rec, err := wholeRecord(ctx, s.topics, s.ask.Topic, partition, r)
 	if err == nil {
-		match, err = s.matches(ctx, &rec)
+		s.budget -= storedBytes(&rec)
+		match, err = s.matches(rec.Value, s.decodeValue(ctx, &rec))
 	}
 	if err != nil {
 		s.skipped[partition] = append(s.skipped[partition], r.Offset)
@@ -140,7 +144,7 @@ func (s *fieldSearch) noteSkipped(r *http.Request, page *recordsPage) error {
 	page.Example = &rows[0]
 	rec, cause := wholeRecord(r.Context(), s.topics, page.Topic.ID, rows[0].Partition, &rows[0].BrowsedRecord)
 	if cause == nil {
-		_, cause = s.matches(r.Context(), &rec)
+		_, cause = s.matches(rec.Value, s.decodeValue(r.Context(), &rec))
 	}
 	if page.Cause = "It can be compared now: search again."; cause != nil {
 		page.Cause = problem(cause)

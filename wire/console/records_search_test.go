@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/wire/schema/schematest"
 )
 
 func TestSearchByFieldFindsAllMatchesAndCountsSkippedRecords(t *testing.T) {
@@ -37,4 +39,15 @@ func TestSearchByFieldFindsAllMatchesAndCountsSkippedRecords(t *testing.T) {
 	s.wantPage(address+"?field=n=8&partition=1", "The search goes on.", "more than 16 MiB")
 	s.wantPage(address+"?field=n", "is not a filter")
 	s.wantPage(address+"?field=n=7&key=other", "No record found.")
+}
+
+func TestSearchComparesTimesAndCountsValuesOfOtherTypes(t *testing.T) {
+	s := newShop(t)
+	id := s.registry.Add("jobs", "protobuf", `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message Job { google.protobuf.Timestamp at = 1; }`)
+	s.set(0, 69, string(schematest.Prefix(id, 0))+"\x0a\x02\x08\x01\x12\x01x")
+	s.set(0, 68, `{"at":1000}`)
+	address := s.open()
+	s.wantPage(address+"?field=at<-1h", `{"at":"1970-01-01T00:00:01Z","@unknown":"EgF4"}`, "Job has no field with the number 2",
+		"The field of 1 record could not be compared", "unit is not known")
+	s.wantPage(address+".jsonl?field=at<-1h", `"offset":69`, `"value_error":"the field at cannot be compared`)
 }

@@ -1,26 +1,36 @@
 package jsonl
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/big"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/troupe-mq/troupe/wire/schema"
 )
 
 // Filter compares a field of a JSON document with a constant. The zero Filter matches everything.
 type Filter struct {
-	field    string // as the user wrote it
-	path     string // in the syntax of gjson
+	field    string   // as the user wrote it
+	path     string   // in the syntax of gjson
+	steps    []string // parts of path
 	operator string
 	constant string
 	quoted   bool // the constant matches only strings
 	numeric  bool
-	number   float64 // the constant, rounded
+	number   float64        // the constant, rounded
+	moment   moment         // the constant as a time; zero if it is none
+	duration *time.Duration // the constant as a duration, or nil
 }
 
 var (
@@ -34,8 +44,8 @@ var (
 
 // ParseFilter parses a condition such as customer.id=7, items.0.sku!=x or price<0. The field may also be written as
 // .items[0].sku or $.items[0].sku, and a backslash escapes a character of a name. The field "." is the whole document.
-// A value in quotes is always text.
-func ParseFilter(text string) (Filter, error) {
+// A value in quotes is always text. A time such as -1h counts from now.
+func ParseFilter(text string, now time.Time) (Filter, error) {
 	parts := filterForm.FindStringSubmatch(text)
 	if parts == nil || strings.TrimSpace(parts[1]) == "" {
 		return Filter{}, errFilterForm
@@ -45,7 +55,7 @@ func ParseFilter(text string) (Filter, error) {
 	for i, step := range steps {
 		steps[i] = gjson.Escape(escaped.ReplaceAllString(step, "$1"))
 	}
-	f.path = cmp.Or(strings.Join(steps, "."), "@this")
+	f.steps, f.path = steps, cmp.Or(strings.Join(steps, "."), "@this")
 	switch c := f.constant; {
 	case c == "" && strings.ContainsAny(f.operator, "<>"):
 		return Filter{}, errFilterForm
@@ -59,6 +69,7 @@ func ParseFilter(text string) (Filter, error) {
 		return Filter{}, errors.New("a filter has only one condition; if this is one value, put it in quotes")
 	default:
 		f.number, f.numeric = parseNumber(c)
+		f.moment, f.duration = parseTimeConstant(c, now)
 	}
 	return f, nil
 }
@@ -69,45 +80,147 @@ func (f Filter) Field() string { return f.field }
 // HasField reports whether a document has the field. If no document has it, its name is probably misspelt.
 func (f Filter) HasField(document []byte) bool { return gjson.GetBytes(document, f.path).Exists() }
 
-// Match reports whether a document is JSON and meets the condition. A missing field counts as null. A number is
-// compared with numbers, and with strings that hold a number. Other strings are compared byte by byte.
-func (f Filter) Match(document []byte) bool {
-	return f.operator == "" || f.MatchValid(document) && json.Valid(document)
-}
-
-// MatchValid is a faster Match for a document that is known to be valid JSON.
-func (f Filter) MatchValid(document []byte) bool {
+// Match reports whether a document, which must be valid JSON, meets the condition. A missing field counts as null. Numbers,
+// times and durations are compared by their meaning, and other strings byte by byte. If the answer would be a guess, Match
+// returns an error. The error does not quote the document, so callers can count by cause.
+func (f Filter) Match(document []byte) (bool, error) {
 	if f.operator == "" {
-		return true
+		return true, nil
 	}
-	order, ok := f.compare(gjson.GetBytes(document, f.path))
-	var met bool
-	switch f.operator {
-	case "!=":
-		met = !ok || order != 0
-	case "<":
-		met = ok && order < 0
-	case "<=":
-		met = ok && order <= 0
-	case ">":
-		met = ok && order > 0
-	case ">=":
-		met = ok && order >= 0
-	default:
-		met = ok && order == 0
+	value := unwrap(gjson.GetBytes(document, f.path), f.constant)
+	order, err := f.compare(value)
+	if !value.Exists() && f.isUndecoded(document) {
+		err = errUndecoded
 	}
-	return met
+	ordered := strings.ContainsAny(f.operator, "<>")
+	switch {
+	case errors.Is(err, errOtherType) && (!ordered || value.Type == gjson.Null):
+		return f.operator == "!=", nil
+	case err != nil:
+		return false, fmt.Errorf("the field %s cannot be compared with %s: %w", f.field, f.constant, err)
+	case f.operator == "!=":
+		return order != 0, nil
+	case order < 0:
+		return f.operator[0] == '<', nil
+	case order > 0:
+		return f.operator[0] == '>', nil
+	}
+	return strings.HasSuffix(f.operator, "="), nil
 }
 
-// compare compares a value with the constant. It returns false if they are neither equal nor ordered.
-func (f Filter) compare(value gjson.Result) (order int, ok bool) {
-	switch {
-	case f.numeric:
-		return f.compareNumber(cmp.Or(value.Str, value.Raw))
-	case value.Type == gjson.String:
-		return strings.Compare(value.Str, f.constant), true
+// The causes for which a value has no order with the constant. Only errOtherType means that they are certainly not equal.
+var (
+	errOtherType = errors.New("it has another type; to compare text, put the value in quotes")
+	errComposite = errors.New("it is an object or an array; name one of its fields or elements")
+	errUndecoded = errors.New("it would be in a message whose type the schema lacks")
+	errNoUnit    = errors.New("it is a number, whose unit is not known; write a number, or text in quotes")
+)
+
+func (f Filter) compare(value gjson.Result) (order int, err error) {
+	text := cmp.Or(value.Raw, "null")
+	if value.Type == gjson.String {
+		text = value.Str
 	}
-	return 0, !f.quoted && cmp.Or(value.Raw, "null") == f.constant
+	switch {
+	case value.Type == gjson.String && f.quoted:
+		return strings.Compare(text, f.constant), nil
+	case text == f.constant && !f.quoted:
+		return 0, nil
+	case value.Type == gjson.JSON && f.constant != "null" && !strings.HasPrefix(f.constant, text[:1]):
+		return 0, errComposite
+	case value.Type == gjson.Null:
+		return 0, errOtherType
+	case f.numeric:
+		if order, ok := f.compareNumber(text); ok {
+			return order, nil
+		}
+	case f.isTime():
+		if _, ok := parseNumber(text); ok {
+			return 0, errNoUnit
+		}
+	}
+	if value.Type != gjson.String {
+		return 0, errOtherType
+	}
+	return f.compareString(text)
+}
+
+func (f Filter) isTime() bool { return f.moment.kind != noMoment || f.duration != nil }
+
+// compareString compares a string with a constant that has no quotes.
+func (f Filter) compareString(text string) (order int, err error) {
+	isText := !f.numeric && !f.isTime()
+	if isText && !strings.ContainsAny(f.operator, "<>") {
+		return strings.Compare(text, f.constant), nil
+	}
+	if at := parseMoment(text); at.kind != noMoment {
+		return at.compare(f.moment)
+	}
+	if duration, err := time.ParseDuration(text); err == nil && text != "0" {
+		if f.duration == nil {
+			return 0, errNeedsDuration
+		}
+		return cmp.Compare(duration, *f.duration), nil
+	}
+	if !isText {
+		return 0, errOtherType
+	}
+	return strings.Compare(text, f.constant), nil
+}
+
+// isUndecoded reports whether the path to the field leads through a Protobuf message that is only bytes.
+func (f Filter) isUndecoded(document []byte) bool {
+	if !bytes.Contains(document, []byte(schema.UnknownMessage)) {
+		return false
+	}
+	outer := gjson.ParseBytes(document)
+	for _, step := range f.steps {
+		if outer.Get(gjson.Escape(schema.UnknownMessage)).Exists() {
+			return true
+		}
+		outer = outer.Get(step)
+	}
+	return false
+}
+
+var avroPrimitives = []string{"boolean", "int", "long", "float", "double", "string", "bytes"}
+
+// unwrap returns the value in an Avro union such as {"int":5}, or the number in a confluent.type.Decimal. It returns all
+// other values unchanged, and also these if the constant is an object.
+func unwrap(value gjson.Result, constant string) gjson.Result {
+	if !value.IsObject() || strings.HasPrefix(constant, "{") {
+		return value
+	}
+	var names []string
+	for name := range value.ForEach {
+		if names = append(names, name.Str); len(names) > len(decimalFields) {
+			break
+		}
+	}
+	switch {
+	case len(names) == 1 && slices.Contains(avroPrimitives, names[0]):
+		return value.Get(names[0])
+	case slices.Equal(names, decimalFields):
+		return decimalNumber(value)
+	}
+	return value
+}
+
+var decimalFields = []string{"value", "precision", "scale"}
+
+// decimalNumber converts an object with the decimalFields, whose value is an integer in two's complement.
+func decimalNumber(object gjson.Result) gjson.Result {
+	text := object.Get("value").Str
+	data, err := base64.StdEncoding.DecodeString(text)
+	// In JSON of other origin, the value may be digits, which can also be valid base64.
+	if _, digits := parseNumber(text); digits || err != nil || len(data) == 0 || len(data) > maxNumberBytes {
+		return object
+	}
+	unscaled := new(big.Int).SetBytes(data)
+	if data[0] >= 0x80 {
+		unscaled.Sub(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*len(data))))
+	}
+	return gjson.Parse(fmt.Sprintf("%ve%d", unscaled, -object.Get("scale").Int()))
 }
 
 func (f Filter) compareNumber(text string) (order int, ok bool) {

@@ -1,6 +1,25 @@
 package jsonl
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// verdict returns "true", "false", or the cause for which the document cannot be compared.
+func verdict(t *testing.T, condition string, document []byte) string {
+	t.Helper()
+	f, err := ParseFilter(condition, time.Date(2026, 1, 31, 11, 0, 0, 0, time.UTC))
+	if err != nil {
+		t.Fatal(err)
+	}
+	match, err := f.Match(document)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(match)
+}
 
 func TestFilterComparesField(t *testing.T) {
 	document := []byte(`{"id":9007199254740993,"long":"18446744073709551615","price":-0.10,"zip":"007","ok":true,"none":null,"empty":"",
@@ -12,30 +31,51 @@ func TestFilterComparesField(t *testing.T) {
 			`a\.b=1`, "@größe>=2", " name = Ann Lee ", `name="Ann Lee"`, "name='Ann Lee'", "day>2026-01-04", ".!=null",
 		},
 		false: {
-			"id=9007199254740992", "id!=9007199254740993", "price>=0", "zip=7", `ok="true"`, "none<1", "gone<1", "gone=", "name>1",
+			"id=9007199254740992", "id!=9007199254740993", "price>=0", "zip=7", `ok="true"`, "none<1", "gone<1", "gone=",
 			"a.b=1", "o*=true", "items.#=1", "empty=0", "none!=null",
 		},
 	} {
 		for _, text := range filters {
-			if f, err := ParseFilter(text); err != nil || f.Match(document) != want {
-				t.Errorf("filter %s: match = %v, error = %v, want %v", text, f.Match(document), err, want)
+			if got := verdict(t, text, document); got != fmt.Sprint(want) {
+				t.Errorf("filter %s: match = %s, want %v", text, got, want)
 			}
 		}
 	}
 }
 
-func TestFilterNeverMatchesInvalidJSON(t *testing.T) {
-	f, err := ParseFilter("a!=2")
-	for _, document := range []string{"", "text", `{"a":1`, `INFO {"a":1}`} {
-		if err != nil || f.Match([]byte(document)) {
-			t.Errorf("a!=2 matches %q (error %v), want no match", document, err)
+func TestFilterComparesByMeaningOrNamesCause(t *testing.T) {
+	document := []byte(`{"at":"2026-01-31T09:00:00.000Z","paris":"2026-01-31 10:00:00+01:00","local":"2026-01-31T09:00:00.500",
+		"clock":"09:00:00.000","took":"120s","union":{"double":-2.5},"when":{"long":"2026-01-31T09:00:00.000Z"},"named":{"Color":"RED"},
+		"cost":{"value":"/gw=","precision":0,"scale":2},"price":{"value":"B8s=","precision":4,"scale":2},"digits":{"value":"1234","precision":4,"scale":2},
+		"n":5,"long":"1769850000000","name":"Ann","nan":"NaN","tags":["a"],"any":{"@type":"x/Note","@unknown_message":"CAE="}}`)
+	for want, filters := range map[string][]string{
+		"true": {
+			"at=2026-01-31T09:00:00Z", "at>=2026-01-31T10:00:00+01:00", "at=1769850000000", "at>@5", "at<-1h", "at>-7d", "at>2026-01", "at!=null", "at!=",
+			"paris=2026-01-31 09:00", "local>2026-01-31T09:00:00", "clock=9:00", "took>5s", "took=2m", "took>-1s", "took>0", `took<"5s"`,
+			"union<0", "union.double<0", `union={"double":-2.5}`, "when<-1h", "cost<0", "cost=-5", "price=19.95", "cost.scale=2",
+			"long=1769850000000", "name!=5s", "name<Bo", "tags!=[]", "tags!=null", "any.@type=x/Note",
+		},
+		"false":              {"at>2026-01-31T09:00:00Z", `at="2026-01-31T09:00:00Z"`, "at<-3h", "gone<-1h", "union!=-2.5", "name=1", "n=x"},
+		"it is a time;":      {"at>1769850000", "at=2026", "at>yesterday", "at<1h", "at>09:00", "at>2026-02-30"},
+		"without a zone":     {"local>2026-01-31T09:00:00Z", "local<-1h"},
+		"time of day":        {"clock>2026-01-31"},
+		"is a duration":      {"took>5", "took!=120"},
+		"unit is not known":  {"n>5s", "long>2026-01-31"},
+		"another type":       {"name>1", "name>2026-01-31", "n<x", "nan<0"},
+		"object or an array": {"tags=a", "named!=RED", "digits<0"},
+		"the schema lacks":   {"any.id=1", "any.id=null"},
+	} {
+		for _, text := range filters {
+			if got := verdict(t, text, document); !strings.Contains(got, want) {
+				t.Errorf("filter %s: result = %q, want %q", text, got, want)
+			}
 		}
 	}
 }
 
 func TestParseFilterRejectsUnclearConditions(t *testing.T) {
 	for _, text := range []string{"", "id", "=1", " =1", "id<", "id=>1", "id<>1", "id===1", "id=~x", "id=1 and price<0", `id="x`} {
-		if _, err := ParseFilter(text); err == nil {
+		if _, err := ParseFilter(text, time.Time{}); err == nil {
 			t.Errorf("ParseFilter(%q) = nil, want an error", text)
 		}
 	}
