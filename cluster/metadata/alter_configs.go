@@ -161,7 +161,7 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 			allowed: func(*settings.Key) error { return nil },
 			unknown: settings.UnknownTopicKey,
 			validate: func(next []Setting, changed func(string) bool) error {
-				return cmp.Or(t.checkCopiedSettings(next), validateCompactionLags(next, a.sources(), changed),
+				return cmp.Or(t.checkCopiedSettings(next), a.img.checkOwnedSettings(t, next), validateCompactionLags(next, a.sources(), changed),
 					a.img.validateTiering(t.name, t.configs, next, a.sources()), a.img.validateSchemaSettings(t.configs, next))
 			},
 		}, nil

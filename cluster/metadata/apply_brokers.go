@@ -94,6 +94,7 @@ func (r *BrokerRemoved) apply(d *draft) error {
 	d.brokers = slices.DeleteFunc(slices.Clone(d.brokers), func(b *broker) bool { return b.ID == r.Broker })
 	d.ownBrokers = true
 	d.dropReports(func(rep report) bool { return rep.broker == r.Broker })
+	d.schemas = d.schemas.withoutServer(r.Broker)
 	d.removedDirs = slices.Clone(d.removedDirs)
 	for _, dir := range b.Directories {
 		d.removedDirs = append(d.removedDirs, dir.ID)

@@ -72,6 +72,7 @@ const (
 	CommandResumeDeletions       CommandKind = 53
 	CommandReleaseHolds          CommandKind = 54
 	CommandAttachTiers           CommandKind = 55
+	CommandOwnSchemas            CommandKind = 56
 )
 
 // Limits of commands and replies, in bytes.
@@ -148,6 +149,7 @@ var commandCodecs = [256]struct {
 	CommandClaimStores:           {command[ClaimStores], errorReply},
 	CommandConfirmClaim:          {command[ConfirmClaim], errorReply},
 	CommandResumeDeletions:       {command[ResumeDeletions], errorReply},
+	CommandOwnSchemas:            {command[OwnSchemas], errorReply},
 }
 
 // command writes or reads commands of type T.

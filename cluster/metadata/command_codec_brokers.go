@@ -33,8 +33,11 @@ func (c *RegisterBroker) fields(f *codec) {
 	texts(f, &c.Replaced)
 	number(f, &c.MetadataVersion)
 	list(f, &c.Endpoints, endpoint)
-	if f.includes(len(c.Starts) > 0) {
+	if f.includes(len(c.Starts) > 0 || c.SchemaRegistry) {
 		list(f, &c.Starts, (*DirectoryStarts).fields)
+	}
+	if f.includes(c.SchemaRegistry) {
+		f.bool(&c.SchemaRegistry)
 	}
 }
 

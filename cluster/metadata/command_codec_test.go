@@ -21,6 +21,8 @@ func everyCommand() []struct {
 	reply   any
 } {
 	id := wire.TopicID{1, 15: 2}
+	restored := someSaved().Topics
+	restored[0].Owned = true
 	tp := []wire.TopicPartition{{Topic: id, Partition: 7}}
 	err := wire.Errorf(wire.PolicyViolation, "because")
 	errs := []error{nil, wire.NotController, err}
@@ -36,7 +38,7 @@ func everyCommand() []struct {
 		{FoundCluster{ClusterID: "c", Credentials: credentials, ACLs: []wire.ACL{readOrders}, Random: 1 << 63}, err},
 		{RegisterBroker{
 			ID: 3, Incarnation: 1 << 63, Directories: []DirectoryID{"a", "b"}, Host: "h", Port: 9092, ClusterAddress: "h:1",
-			Rack: "r", BootID: "boot", RaftID: 1 << 62, LostDurable: tp, Fenced: true, MetadataVersion: 3, Replaced: []DirectoryID{"c"},
+			Rack: "r", BootID: "boot", RaftID: 1 << 62, LostDurable: tp, Fenced: true, MetadataVersion: 3, Replaced: []DirectoryID{"c"}, SchemaRegistry: true,
 			Endpoints: someEndpoints(), Starts: []DirectoryStarts{{Directory: "a", Incarnations: []wire.Incarnation{7, 1 << 63}}},
 		}, RegisteredBroker{Err: err, ID: 3}},
 		{ChangeBrokers{Brokers: []BrokerState{{ID: 1, Epoch: 2, Fenced: true, ShuttingDown: true, Why: "w"}}}, nil},
@@ -79,7 +81,7 @@ func everyCommand() []struct {
 		{CorrectLastBackup{Was: "b", Last: backupOfStandby(), Emptied: true}, nil},
 		{someRestore(), Begun{Err: err, Number: 2}},
 		{RestoreSettings{Number: 2, Settings: []Setting{{"k", "v"}}, NextProducerID: 1 << 40}, err},
-		{RestoreTopics{Number: 2, Topics: someSaved().Topics, Last: true}, err},
+		{RestoreTopics{Number: 2, Topics: restored, Last: true}, err},
 		{EndRestore{Number: 2, Failure: "missing"}, err},
 		{ReleaseHolds{2}, err},
 		{AdvanceTier{TierLeader{tp[0], 1, 2}, tier.Proposal{Next: someTierHead, Previous: 1, Fork: true}}, err},
@@ -87,6 +89,7 @@ func everyCommand() []struct {
 		{ClaimStores{Claimant{2, 3}}, nil},
 		{ConfirmClaim{7, "a twin"}, nil},
 		{ResumeDeletions{}, nil},
+		{OwnSchemas{true}, nil},
 		{AttachTiers{tp[0].Topic, []tier.ID{4, 5}}, nil},
 		{ForgetTiers{[]DroppedTier{{tp[0], 5}}}, nil},
 		{CreateMirror{someMirror.MirrorConfig, someMirror.Login, "source", 1 << 63, true}, err},
@@ -104,7 +107,7 @@ func everyCommand() []struct {
 		{RefuseTruncation{Broker: 1, Incarnation: 2, Replica: tp[0], LeaderEpoch: 3}, err},
 		{ReportDamage{Broker: 1, Incarnation: 2, Condition: ReplicaRefilling, Replicas: tp}, err},
 		{ReportSlowDisks{Broker: 1, Incarnation: 2, Directories: []DirectoryID{"a"}, Hung: []DirectoryID{"a"}}, err},
-		{CompleteRegistration{Broker: 1, Incarnation: 2, MetadataVersion: 3, Endpoints: someEndpoints()}, err},
+		{CompleteRegistration{Broker: 1, Incarnation: 2, MetadataVersion: 3, Endpoints: someEndpoints(), SchemaRegistry: true}, err},
 		{CreateInternalTopic{Name: "t"}, err},
 		{CreateACLs{ACLs: []wire.ACL{readOrders}}, errs},
 		{DeleteACLs{Filters: []wire.ACLFilter{{

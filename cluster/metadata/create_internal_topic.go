@@ -9,6 +9,7 @@ import (
 
 // CreateInternalTopic creates a topic in which the brokers store their own data, such as __consumer_offsets. A broker sends
 // this command when it first needs the topic. The configuration of the brokers gives the number of partitions and replicas.
+// The command also creates _schemas, which the built-in registry then owns.
 // The reply is an error, or nil if the topic exists afterwards.
 type CreateInternalTopic struct{ Name string }
 
@@ -18,9 +19,10 @@ const minSegmentBytes = 1 << 20
 
 // internalKeys are the broker keys that configure an internal topic.
 type internalKeys struct {
-	partitions, factor, segmentBytes string
-	minISR                           string // "" if no broker key sets the topic's min.insync.replicas
-	configs                          []Setting
+	partitions           string // "" for one partition
+	factor, segmentBytes string
+	minISR               string // "" if no broker key sets the topic's min.insync.replicas
+	configs              []Setting
 }
 
 var internalTopicKeys = map[string]internalKeys{
@@ -43,6 +45,10 @@ var internalTopicKeys = map[string]internalKeys{
 		// Unclean elections are not allowed, because they could lose acknowledgements.
 		configs: []Setting{{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"unclean.leader.election.enable", "false"}},
 	},
+	wire.SchemasTopic: {
+		factor: "offsets.topic.replication.factor", segmentBytes: "offsets.topic.segment.bytes",
+		configs: []Setting{{"unclean.leader.election.enable", "false"}},
+	},
 }
 
 // Decide implements Command.
@@ -61,13 +67,19 @@ func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
 		return refused(err)
 	}
 	d := creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}
-	src := d.sources()
+	if !wire.IsInternalTopic(c.Name) {
+		if err := d.validateName(c.Name); err != nil {
+			return refused(err)
+		}
+	}
+	src, partitions := d.sources(), int64(1)
+	if keys.partitions != "" {
+		partitions = brokerNumber(keys.partitions, src)
+	}
 	// Kafka: creates the topic only once there are as many brokers as replicas. Troupe creates the topic with fewer replicas
 	// and adds more as the cluster grows. So groups and transactions work with a single broker, too.
 	factor := min(brokerNumber(keys.factor, src), int64(max(1, img.usableBrokers())))
-	assignment, err := d.assignReplicas(wire.NewTopic{
-		Partitions: int32(brokerNumber(keys.partitions, src)), ReplicationFactor: int16(factor),
-	})
+	assignment, err := d.assignReplicas(wire.NewTopic{Partitions: int32(partitions), ReplicationFactor: int16(factor)})
 	if err != nil {
 		return refused(err)
 	}
@@ -76,7 +88,11 @@ func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
 		{"compression.type", "producer"},
 		{"segment.bytes", strconv.FormatInt(max(minSegmentBytes, brokerNumber(keys.segmentBytes, src)), 10)},
 	}, append(keys.minISRSetting(len(assignment[0]), src), keys.configs...), nil)
-	return Decision{Records: []Record{d.topic(c.Name, wire.TopicID{}, configs, assignment)}}
+	created := d.topic(c.Name, wire.TopicID{}, configs, assignment)
+	if c.Name == wire.SchemasTopic {
+		return d.ownCreated(created)
+	}
+	return Decision{Records: []Record{created}}
 }
 
 // minISRSetting returns min.insync.replicas for an internal topic, if a broker key configures it. The setting is always

@@ -64,6 +64,8 @@ func (img *Image) addPartitions(t *topic, m wire.MorePartitions, room int) (*Par
 		return nil, wire.Errorf(wire.InvalidTopic,
 			"topic %s is internal, and its number of partitions cannot change: "+
 				"brokers need this number to find the coordinators of groups and transactions", t.name)
+	case img.ownsSchemas(t):
+		return nil, errSchemasOwned
 	case added == 0:
 		return nil, wire.Errorf(wire.InvalidPartitions, "topic %s has %d partitions already", t.name, t.partitions)
 	case added < 0:

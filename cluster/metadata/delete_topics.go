@@ -24,6 +24,8 @@ func (c DeleteTopics) Decide(img *Image, env Env) Decision {
 		case wire.IsInternalTopic(t.name):
 			// Kafka: deletes an internal topic if the client has the permission. Every group then loses its offsets. Troupe always refuses.
 			reply[i].Err = wire.Errorf(wire.InvalidTopic, "topic %s is internal and cannot be deleted", t.name)
+		case img.ownsSchemas(t):
+			reply[i].Err = errSchemasOwned
 		case gone[t.number]:
 			reply[i].Err = wire.Errorf(wire.InvalidRequest, "topic %s is listed more than once", t.name)
 		default:

@@ -41,6 +41,7 @@
 //	twins.go                      the claim to the stores, and the alarm about another cluster with the same id
 //	backups.go, restore*.go       the running backup, and the steps of a restore; saved.go, the metadata in a backup
 //	mirrors.go                    mirrors of other clusters, and their topics
+//	schemas.go, schemas_own.go    the built-in schema registry, and its ownership of the topic _schemas
 //	local_access.go               users, ACLs and quotas; the packages access and quota have their rules
 //
 // DESIGN.md explains the design.

@@ -75,6 +75,7 @@ type CompleteRegistration struct {
 	Incarnation     wire.Incarnation
 	MetadataVersion uint16
 	Endpoints       []wire.Endpoint
+	SchemaRegistry  bool // stored only once the upgrade is finished
 }
 
 // Incomplete reports whether the controller has stored only a part of the registration that the broker sent. It also
@@ -82,7 +83,7 @@ type CompleteRegistration struct {
 func (r *Registration) Incomplete(sent *RegisterBroker) (CompleteRegistration, bool) {
 	missing := r.MetadataVersion != sent.MetadataVersion || !slices.Equal(r.Endpoints, sent.Endpoints)
 	return CompleteRegistration{
-		Broker: r.ID, Incarnation: r.Incarnation, MetadataVersion: sent.MetadataVersion, Endpoints: sent.Endpoints,
+		Broker: r.ID, Incarnation: r.Incarnation, MetadataVersion: sent.MetadataVersion, Endpoints: sent.Endpoints, SchemaRegistry: sent.SchemaRegistry,
 	}, missing
 }
 
@@ -95,13 +96,14 @@ func (c CompleteRegistration) Decide(img *Image, _ Env) Decision {
 	if err != nil {
 		return refused(err)
 	}
+	records := img.noteRegistryPort(b.ID, c.SchemaRegistry)
 	if b.MetadataVersion == c.MetadataVersion && slices.Equal(b.Endpoints, c.Endpoints) {
-		return Decision{}
+		return Decision{Records: records}
 	}
-	return Decision{Records: []Record{&BrokerChanged{
+	return Decision{Records: append(records, &BrokerChanged{
 		Broker: b.ID, Epoch: b.Epoch, Fenced: b.Fenced, ShuttingDown: b.ShuttingDown, Draining: b.Draining,
 		MetadataVersion: c.MetadataVersion, Endpoints: slices.Clone(c.Endpoints),
-	}}}
+	})}
 }
 
 func (CompleteRegistration) commandKind() CommandKind { return CommandCompleteRegistration }
@@ -111,6 +113,9 @@ func (c *CompleteRegistration) fields(f *codec) {
 	number(f, &c.Incarnation)
 	number(f, &c.MetadataVersion)
 	list(f, &c.Endpoints, endpoint)
+	if f.includes(c.SchemaRegistry) {
+		f.bool(&c.SchemaRegistry)
+	}
 }
 
 // versionAndEndpoints writes or reads the last fields of a registration. It writes only those that have a value.

@@ -23,7 +23,7 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 	takers := img.hostsBesides(wire.NoBroker)
 	var changes []PartitionChange
 	var load map[wire.BrokerID]int
-	for _, name := range internalTopics {
+	for _, name := range img.growingTopics() {
 		t := img.topicByName(name)
 		if t == nil {
 			continue
@@ -65,6 +65,14 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 	return Decision{Records: partitionsChanged(changes), Reply: len(changes)}
 }
 
+// growingTopics returns the names of the internal topics, and of _schemas while the built-in registry owns it.
+func (img *Image) growingTopics() []string {
+	if img.schemas.Owned == 0 {
+		return internalTopics
+	}
+	return append(slices.Clip(internalTopics), wire.SchemasTopic)
+}
+
 // abandonGoneTargets takes the new replicas that are gone out of the target of a growing partition, and reports whether there were
 // any. Otherwise the reassignment would never end, and the planner repairs no partition during a reassignment. The
 // reassignments of a pinned topic may be a client's, so they stay as they are.
@@ -91,7 +99,7 @@ func (img *Image) abandonGoneTargets(r *rules, p *partition, factor int) bool {
 func (img *Image) secureInternalTopics(env Env) []Record {
 	src := img.sources(env.Static)
 	alter := AlterConfigs{}
-	for _, name := range internalTopics {
+	for _, name := range img.growingTopics() {
 		t := img.topicByName(name)
 		if t == nil || slices.Equal(img.withMinISR(t.configs, 3), t.configs) {
 			continue

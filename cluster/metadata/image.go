@@ -53,6 +53,7 @@ type Image struct {
 	tiers     tiers
 	claim     StoreClaim
 	mirrors   []*mirror.Mirror // sorted by name
+	schemas   RegistryChanged
 
 	acls   *access.Rules
 	quotas *quota.Limits

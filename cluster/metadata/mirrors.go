@@ -60,8 +60,11 @@ func (img *Image) TopicsOfMirror(id mirror.ID) (topics []mirror.Local) {
 	return topics
 }
 
-// CheckAutoCreation refuses to create a topic automatically if a mirror may need its name.
+// CheckAutoCreation refuses to create a topic automatically if a mirror or the schema registry may need its name.
 func (img *Image) CheckAutoCreation(name string) error {
+	if name == wire.SchemasTopic && len(img.schemas.Servers) > 0 && img.topicByName(name) == nil {
+		return wire.Errorf(wire.UnknownTopicOrPartition, "topic %s is not created automatically: the schema registry creates it with the first schema", name)
+	}
 	for _, m := range img.mirrors {
 		if m.Selects(name) && img.topicByName(name) == nil {
 			return wire.Errorf(wire.UnknownTopicOrPartition,

@@ -35,7 +35,7 @@ func (c CreateMirror) Decide(img *Image, env Env) Decision {
 		return Decision{Records: []Record{&MirrorChanged{Mirror: *next}}}
 	}
 	next.Created = inMillis(env.Now)
-	return Decision{Records: []Record{img.skipProducerIDs(uint64(c.ID)), &MirrorChanged{Mirror: *next}}}
+	return Decision{Records: append(img.expectForeignIDs(env), img.skipProducerIDs(uint64(c.ID)), &MirrorChanged{Mirror: *next})}
 }
 
 // Mirror returns the mirror as it would be after the command.

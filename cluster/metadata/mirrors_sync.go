@@ -193,6 +193,9 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		s.creation.room -= len(added)
 	}
 	set := s.settings(t.configs, source)
+	if err := s.img.checkOwnedSettings(t, changedSettings(t.configs, set, nil)); err != nil {
+		return err
+	}
 	if len(set) > 0 {
 		s.records = append(s.records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: set})
 	}

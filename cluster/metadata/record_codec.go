@@ -126,6 +126,7 @@ var newRecords = [256]func() Record{
 	KindTopicMirrored:        newRecord[TopicMirrored],
 	KindProducerIDsSkipped:   newRecord[ProducerIDsSkipped],
 	KindClaimChanged:         newRecord[ClaimChanged],
+	KindRegistryChanged:      newRecord[RegistryChanged],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

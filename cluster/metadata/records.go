@@ -48,6 +48,7 @@ const (
 	KindTopicMirrored        Kind = 29
 	KindProducerIDsSkipped   Kind = 30
 	KindClaimChanged         Kind = 31
+	KindRegistryChanged      Kind = 32
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48

@@ -47,6 +47,8 @@ type RegisterBroker struct {
 	Endpoints []wire.Endpoint
 	// Starts shows which directories are older copies: see register_outdated.go. It is empty if the broker is too old.
 	Starts []DirectoryStarts
+	// SchemaRegistry is whether the broker has the setting schema.registry.listen.
+	SchemaRegistry bool
 }
 
 // RegisteredBroker answers a RegisterBroker.
@@ -95,7 +97,7 @@ func (c RegisterBroker) Decide(img *Image, env Env) Decision {
 	if old != nil {
 		records = newRestart(c, img, old, registered).records(env)
 	}
-	return Decision{Records: records, Reply: RegisteredBroker{ID: c.ID}}
+	return Decision{Records: append(records, img.noteRegistryPort(c.ID, c.SchemaRegistry)...), Reply: RegisteredBroker{ID: c.ID}}
 }
 
 // ofRemovedBroker is part of the refusal of a removed broker. The refusal has no error code of its own, so controllers of all

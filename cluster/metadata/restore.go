@@ -104,6 +104,9 @@ func (c BeginRestore) Decide(img *Image, env Env) Decision {
 	}
 	r := Restore{BeginRestore: c, Number: was.Number + 1, Began: inMillis(env.Now), recoveryEpoch: img.recoveryEpoch, holds: was.holds}
 	var records []Record
+	if c.Cluster != img.clusterID {
+		records = img.expectForeignIDs(env)
+	}
 	for _, name := range []string{wire.OffsetsTopic, wire.ShareStateTopic} {
 		// Any request about a group creates such a topic. It has no progress to lose, since there is no topic to consume.
 		if t := img.topicByName(name); t != nil && c.Topic == "" {
@@ -199,7 +202,7 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 	created := make(map[wire.TopicID]bool, len(c.Topics))
 	for _, saved := range c.Topics {
 		if r.Topic != "" {
-			saved.Name, saved.ID = r.As, wire.TopicID{}
+			saved.Name, saved.ID, saved.Owned = r.As, wire.TopicID{}, false
 		}
 		if t := img.topicByName(saved.Name); t != nil && img.restore.has(t) || created[saved.ID] {
 			continue
@@ -209,6 +212,9 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 			return refused(err)
 		}
 		created[saved.ID], d.records = true, append(d.records, rec)
+		if saved.Owned && saved.Name == wire.SchemasTopic && img.metadataVersion() >= versionSchemas {
+			d.records = append(d.records, img.ownedAnew(rec.Topic, env))
+		}
 		for i := range rec.Partitions {
 			rec.Partitions[i].Leader, rec.Partitions[i].ISR = wire.NoBroker, 0
 			changes = append(changes, PartitionChange{

@@ -39,7 +39,7 @@ func (s *Saved) withDefaults(t SavedTopic) SavedTopic {
 // remote.storage.enable, and untiered is true. The local retention has no effect then. Schema validation is omitted without a registry.
 func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
 	configs = changedSettings(nil, saved.Configs, nil)
-	if !wire.IsInternalTopic(saved.Name) {
+	if !wire.IsInternalTopic(saved.Name) && !saved.Owned {
 		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
 			_, own := setting(configs, s.Key)
 			return own || !slices.Contains(restoredKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value

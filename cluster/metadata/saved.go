@@ -31,6 +31,7 @@ type SavedTopic struct {
 	Configs     []Setting
 	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys.
 	Inherited []Setting
+	Owned     bool // the topic is _schemas, and belongs to the built-in registry
 }
 
 // inheritedKeys are those of restoredKeys that every release saves with each topic. Their values override Saved.Defaults.
@@ -43,7 +44,10 @@ func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredenti
 	s.Defaults = defaultsIn(l.sources(), true)
 	for _, name := range l.TopicNames() {
 		if name != wire.TransactionsTopic && !omit(name) {
-			s.Topics = append(s.Topics, l.topicByName(name).save(l.sources()))
+			t := l.topicByName(name)
+			saved := t.save(l.sources())
+			saved.Owned = l.ownsSchemas(t)
+			s.Topics = append(s.Topics, saved)
 		}
 	}
 	var users []wire.AlterCredentials
@@ -136,6 +140,9 @@ func (t *SavedTopic) fields(f *codec) {
 	number(f, &t.LeaderEpoch)
 	f.settings(&t.Configs)
 	f.settings(&t.Inherited)
+	if f.includes(t.Owned) {
+		f.bool(&t.Owned)
+	}
 }
 
 // EncodeUsers returns the bytes of the users for a backup. They are secret.

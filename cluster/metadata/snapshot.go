@@ -15,7 +15,7 @@ import (
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
 //	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
-//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors], claim to the stores]
+//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors], claim to the stores, schema registry]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -69,7 +69,7 @@ func DecodeSnapshot(b []byte) (*Image, error) {
 	if err := cmp.Or(d.validateBalancing(), d.validateTiers()); err != nil {
 		return nil, err
 	}
-	if err := (&RestoreChanged{Restore: d.restore}).apply(d); err != nil {
+	if err := cmp.Or((&RestoreChanged{Restore: d.restore}).apply(d), d.schemas.apply(d)); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrMalformed, err) //nolint:errorlint // a snapshot is malformed, and no mismatch
 	}
 	d.defaults = defaultsFrom(d.sources(nil))
@@ -208,7 +208,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withClaim := img.claim != StoreClaim{}
+	withSchemas := len(img.schemas.Servers) > 0 || img.schemas.Owned != 0 || img.schemas.Seed != 0
+	withClaim := withSchemas || img.claim != StoreClaim{}
 	withMirrors := withClaim || len(img.mirrors) > 0 || img.producerIDs != ProducerIDsSkipped{}
 	withTiers := withMirrors || img.tiers.heads.len()+img.tiers.dropped.len() > 0
 	withBackups := withTiers || img.backups.Order.Number != 0 || img.restore.Number != 0
@@ -239,6 +240,9 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	}
 	if f.includes(withClaim) {
 		f.structure(img.claim.fields)
+	}
+	if f.includes(withSchemas) {
+		f.structure(img.schemas.fields)
 	}
 }
 
