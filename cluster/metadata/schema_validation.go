@@ -9,9 +9,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// versionValidation is the first metadata version in which every broker knows the topic keys of schema validation.
-const versionValidation = 8
-
 // validationKeys turn schema validation on. strategyKeys has their subject name strategies, in the same order.
 var (
 	validationKeys = []string{settings.KeyValidateKeys, settings.KeyValidateValues}
@@ -23,9 +20,9 @@ func (img *Image) allowsSchemaSetting(s Setting) error {
 	switch {
 	case !settings.IsSchemaKey(s.Key):
 		return nil
-	case img.metadataVersion() < versionValidation:
+	case img.metadataVersion() < versionSchemas:
 		return wire.Errorf(wire.InvalidConfig, "%s cannot be set yet: upgrade every broker, then run \"troupe cluster finish-upgrade\"", s.Key)
-	case s.Value == "true":
+	case s.Value == "true" && len(img.schemas.Servers) == 0: // unlike Registry.Enabled, this does not change during a restore
 		return wire.Errorf(wire.InvalidConfig, "%s=true needs the built-in schema registry: start a broker with schema.registry.listen", s.Key)
 	}
 	return nil
