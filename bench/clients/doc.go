@@ -18,6 +18,7 @@
 //	java/      the command line tools of Apache Kafka, and an application with Kafka Streams
 //	connect/   Kafka Connect and MirrorMaker 2
 //	python/    the serializers of confluent-kafka, against troupe consume and troupe produce
+//	java/      Apache Avro, against the verdicts and prints of the schema registry
 //
 // The package console opens the web console of the brokers in a browser. The package monitoring reads the metrics of the brokers with
 // Prometheus.

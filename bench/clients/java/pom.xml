@@ -61,6 +61,11 @@
       <artifactId>slf4j-simple</artifactId>
       <version>1.7.36</version>
     </dependency>
+    <dependency> <!-- the judge of the registry's rules for Avro; last, so that its older Jackson is not chosen -->
+      <groupId>org.apache.avro</groupId>
+      <artifactId>avro</artifactId>
+      <version>1.12.1</version>
+    </dependency>
   </dependencies>
 
   <build>
