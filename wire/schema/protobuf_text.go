@@ -1,6 +1,8 @@
 package schema
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -39,11 +41,16 @@ func parseProtoText(name, text string) (protocompile.SearchResult, error) {
 }
 
 // parseProtoSyntax checks only the limits and the grammar.
-func parseProtoSyntax(name, text string) (parser.Result, error) {
+func parseProtoSyntax(name, text string) (_ parser.Result, err error) {
 	if err := checkProtoText(text); err != nil {
 		return nil, err
 	}
 	handler := reporter.NewHandler(nil)
+	defer func() {
+		if cause := recover(); cause != nil { // the parser panics at some missing semicolons
+			err = cmp.Or(handler.Error(), fmt.Errorf("%s: syntax error: %v", name, cause))
+		}
+	}()
 	tree, err := parser.Parse(name, strings.NewReader(text), handler)
 	if err != nil {
 		return nil, err

@@ -131,10 +131,19 @@ func (p *avroParser) parseType(source *tree, namespace string) (_ *avroType, err
 			return t, nil
 		}
 	}
-	if known := cmp.Or(p.named[newAvroName(t.kind, namespace)], p.named[avroName{short: t.kind}]); known != nil && t.kind[0] != '.' {
-		return known, nil
+	return p.find(t.kind, namespace)
+}
+
+// find returns a named type. Like Java, it also finds a type without a namespace, once its definition is complete.
+func (p *avroParser) find(name, namespace string) (*avroType, error) {
+	known := p.named[newAvroName(name, namespace)]
+	if bare := (avroName{short: name}); known == nil && (!p.open[bare] || !p.strict) {
+		known = p.named[bare]
 	}
-	return nil, fmt.Errorf("unknown type %.200q: define it before its first use, or add a reference", t.kind)
+	if known == nil || name[0] == '.' {
+		return nil, fmt.Errorf("unknown type %.200q: define it before its first use, or add a reference", newAvroName(name, namespace))
+	}
+	return known, nil
 }
 
 func (p *avroParser) parseUnion(t *avroType, namespace string) error {
@@ -276,7 +285,8 @@ func (p *avroParser) parseField(field *avroField, namespace string) (err error) 
 	if field.typ, err = p.parseType(field.source.get("type"), namespace); err != nil {
 		return err
 	}
-	field.defaultValue = parseAvroDefault(field.source.get("default"), field.typ)
+	value := field.source.get("default")
+	field.defaultValue = cmp.Or(quotedNumber(value, field.typ), value)
 	field.order = cmp.Or(strings.ToLower(field.source.get("order").str()), "ascending")
 	if p.strict && !slices.Contains([]string{"ascending", "descending", "ignore"}, field.order) {
 		return errors.New(`"order" must be ascending, descending or ignore`)

@@ -6,14 +6,14 @@ import (
 	"strconv"
 )
 
-// parseAvroDefault returns the default of a field. Like Java, it takes a string for a floating-point number.
-func parseAvroDefault(value *tree, t *avroType) *tree {
+// quotedNumber returns the number in a default such as "1.5", or nil. Java allows this in a float or a double field.
+func quotedNumber(value *tree, t *avroType) *tree {
 	if t.kind == "float" || t.kind == "double" {
 		if number, err := strconv.ParseFloat(value.str(), 64); err == nil {
 			return javaDouble(number)
 		}
 	}
-	return value
+	return nil
 }
 
 // validateAvroDefaults checks that each default fits the type of its field.
@@ -23,6 +23,7 @@ func validateAvroDefaults(records []*avroType) error {
 		for _, field := range record.fields {
 			switch {
 			case field.defaultValue == nil || field.typ.admits(field.defaultValue, &work):
+			case quotedNumber(field.defaultValue, field.typ) != nil: // NaN or an infinity
 			case work.exhausted():
 				return fmt.Errorf("%w: its defaults need more than %d steps to validate", ErrTooLarge, maxSteps)
 			default:
@@ -51,7 +52,7 @@ func (t *avroType) admits(value *tree, work *findings) (ok bool) {
 		_, ok = avroInteger(value, 64)
 		return ok
 	case "float", "double":
-		return value.is(treeNumber) || slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, value.str())
+		return value.is(treeNumber)
 	case "union":
 		return slices.ContainsFunc(t.branches, func(branch *avroType) bool { return branch.admits(value, work) })
 	case "array":

@@ -64,6 +64,8 @@ func TestInvalidAvroIsRefused(t *testing.T) {
 		{avroRecord("R", numbered(2, `{"name":"f","type":"int"}`, ",")), "field f appears twice", false},
 		{avroRecord("R", `{"name":"f","type":`+avroRecord("R", "")+`}`), "inside itself", false},
 		{avroRecord("R", numbered(2, `{"name":"f#","type":{"type":"fixed","name":"F","size":#}}`, ",")), "two different", false},
+		{avroRecord("R", `{"name":"e","type":"double","default":"NaN"},{"name":"f","type":["double"],"default":"NaN"}`), "field f: the default", true},
+		{avroRecord("R", `{"name":"f","type":`+avroRecord("a.S", `{"name":"g","type":"R"}`)+`}`), `unknown type "a.R"`, true},
 		{avroRecord("my-db.R", ""), `invalid name "my-db"`, true},
 		{avroRecord("R", `{"name":"1st","type":"int"}`), "invalid name", true},
 		{avroRecord("R", `{"name":"f","type":"string","default":null}`), "field f: the default null does not fit", true},

@@ -35,14 +35,14 @@ func wantReason(t *testing.T, reader, writer *Definition, want string) {
 }
 
 // wantStablePrints checks that each print of a schema is that schema again.
-func wantStablePrints(t *testing.T, d *Definition, references ...File) {
+func wantStablePrints(t *testing.T, d *Definition) {
 	t.Helper()
 	for _, text := range []string{d.Text(), d.Serialized()} {
-		if again := mustParse(t, d.format, text, references...); again.Text() != d.Text() || again.Normalized() != d.Normalized() {
+		if again := mustParse(t, d.format, text); again.Text() != d.Text() || again.Normalized() != d.Normalized() {
 			t.Errorf("second print = %s, want %s", again.Text(), d.Text())
 		}
 	}
-	again, err := ParseStored(d.format, d.Normalized(), references)
+	again, err := ParseStored(d.format, d.Normalized(), nil)
 	if !errors.Is(err, ErrTooLarge) && (err != nil || again.Normalized() != d.Normalized()) {
 		t.Errorf("the normalized print %s changes when it is parsed; error: %v", d.Normalized(), err)
 	}
