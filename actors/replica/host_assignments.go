@@ -4,6 +4,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/planted"
+	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/storage"
@@ -61,7 +62,7 @@ func (h *Host) assignmentOf(image *metadata.Local, part *Partition, dir *storage
 }
 
 // NameOf returns the name of the replica actors of a partition. It is the same on all brokers.
-func NameOf(tp wire.TopicPartition) string { return "replica/" + tp.String() }
+func NameOf(tp wire.TopicPartition) string { return system.ReplicaPrefix + tp.String() }
 
 // logConfigOf returns the configuration of a partition's log.
 func logConfigOf(c metadata.TopicConfig, tp wire.TopicPartition) storage.LogConfig {

@@ -1,6 +1,11 @@
 package system
 
-import "sync"
+import (
+	"strings"
+	"sync"
+
+	"github.com/asynkron/protoactor-go/actor"
+)
 
 // dispatcher runs the actors of one broker that have messages. The runtime would start a goroutine for each of them, which costs
 // more than most messages. Here, a goroutine that has finished with one actor goes on with the next. So the actors that one
@@ -11,6 +16,16 @@ type dispatcher struct {
 	mu    sync.Mutex
 	ready queue[*mailbox]
 	spare bool // a goroutine was started, and has not called next yet
+}
+
+// ReplicaPrefix begins the name of each replica actor.
+const ReplicaPrefix = "replica/"
+
+func (s *System) dispatcherOf(pid *actor.PID) *dispatcher {
+	if strings.HasPrefix(pid.Id, ReplicaPrefix) {
+		return &s.replicas
+	}
+	return &s.others
 }
 
 // actorsInRow is the number of actors after which a goroutine ends, so that the goroutines that they have woken can run.

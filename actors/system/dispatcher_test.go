@@ -17,7 +17,7 @@ func idleRunners(t *testing.T, s *System) []*actor.PID {
 	pids := make([]*actor.PID, 3*actorsInRow)
 	for i := range pids {
 		var err error
-		if pids[i], err = s.Spawn(strconv.Itoa(i), func() actor.Actor { return runner{} }); err != nil {
+		if pids[i], err = s.Spawn(ReplicaPrefix+strconv.Itoa(i), func() actor.Actor { return runner{} }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -36,6 +36,22 @@ func TestActorsThatHangHoldUpNoOthers(t *testing.T) {
 		synctest.Wait()
 		if got := int(begun.Load()); got != len(pids) {
 			t.Errorf("actors that have got their message = %d, want %d", got, len(pids))
+		}
+	})
+}
+
+func TestOtherActorsDoNotQueueBehindReplicas(t *testing.T) {
+	withRunner(t, func(t *testing.T, s *System, other *actor.PID) {
+		var handled atomic.Int64
+		pids := idleRunners(t, s)
+		s.replicas.spare = true // as if the spare goroutine got no CPU time
+		defer s.replicas.run()
+		for _, pid := range append(pids, other) {
+			s.Send(pid, func() { handled.Add(1) })
+		}
+		synctest.Wait()
+		if got := handled.Load(); got != 1 {
+			t.Errorf("messages handled while the replicas wait = %d, want 1", got)
 		}
 	})
 }

@@ -36,7 +36,7 @@ type System struct {
 	linked  sync.Map   // names of the actors that receive LinkUp and LinkDown
 	actors  actorTable // all actors of this broker, and their failures
 
-	dispatcher dispatcher
+	replicas, others dispatcher // apart, so that no heartbeat waits behind thousands of ready replicas
 
 	work   workers             // goroutines that Shutdown waits for
 	slots  *semaphore.Weighted // limits the number of background jobs that run at the same time
@@ -93,7 +93,7 @@ func New(cfg Config) *System {
 func (s *System) onEvent(event any) {
 	switch e := event.(type) {
 	case *actorSpawned:
-		e.mailbox.dispatcher = &s.dispatcher
+		e.mailbox.dispatcher = s.dispatcherOf(e.pid)
 		s.actors.spawned(e)
 	case *actorEnded:
 		s.actors.ended(e)
