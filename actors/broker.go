@@ -20,6 +20,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/group"
 	"github.com/troupe-mq/troupe/actors/mirror"
 	"github.com/troupe-mq/troupe/actors/observer"
+	"github.com/troupe-mq/troupe/actors/registry"
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/share"
 	"github.com/troupe-mq/troupe/actors/system"
@@ -57,6 +58,7 @@ type Broker struct {
 
 	transactions *transaction.Transactions
 	shares       *share.Shares
+	registry     *registry.Registry
 	observer     *observer.Observer
 	explainer    *explainer.Explainer
 	gossipKeys   *controller.KeyRotation
@@ -249,6 +251,7 @@ func (b *Broker) startParts(deps Dependencies, metrics *Metrics) (opened <-chan 
 	if err := b.startCopiers(deps); err != nil {
 		return nil, err
 	}
+	b.registry = registry.New(registry.Config{Sys: b.sys, Controller: b.client, Partitions: b.partitions, ListGroups: b.groups.ListEverywhere})
 	b.describe(deps)
 	if err := b.sys.Forwards.Start(); err != nil {
 		return nil, err
@@ -395,6 +398,9 @@ const fencingPatience = 15 * time.Second
 
 // abortTimeout is the time limit for stopping a broker whose start has failed.
 const abortTimeout = 10 * time.Second
+
+// Registry returns the built-in schema registry.
+func (b *Broker) Registry() *registry.Registry { return b.registry }
 
 // Failed returns a channel that is closed when the broker cannot continue. Err returns the cause.
 func (b *Broker) Failed() <-chan struct{} { return b.sys.Lost().Done() }

@@ -8,6 +8,7 @@
 //	controller <- twin
 //	replica, twin <- tier <- backup
 //	group, controller <- mirror
+//	coordinator, controller <- registry
 //	actors    imports all of them: Broker starts and stops the parts, and has the methods that listeners and links call
 //
 //	broker.go                        Start and Stop of all parts

@@ -67,6 +67,7 @@ var mayImport = map[string][]string{
 	"cluster/backup":                  {"wire"},
 	"cluster/mirror":                  {"wire", "wire/record"},
 	"cluster/source":                  {"wire", "cluster/mirror"},
+	"cluster/catalog":                 {"wire", "wire/schema/definition"},
 	"cluster/twin":                    {},
 	"cluster/tier":                    {"wire"},
 	"cluster/replica":                 {"wire"},
@@ -111,6 +112,9 @@ var mayImport = map[string][]string{
 	"actors/mirror": {
 		"wire", "wire/record", "cluster/mirror", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group",
 	},
+	"actors/registry": {
+		"wire", "wire/record", "cluster/catalog", "cluster/metadata", "actors/system", "actors/replica", "actors/controller", "actors/coordinator",
+	},
 	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "cluster/settings", "actors/system", "actors/controller"},
 	"actors/tier": {
 		"cluster/twin", "actors/twin",
@@ -124,6 +128,7 @@ var mayImport = map[string][]string{
 	"actors": {
 		"wire", "wire/peer", "storage", "storage/disk", "storage/objects", "cluster/explain", "cluster/metadata", "cluster/settings", "cluster/recording", "actors/backup", "actors/tier", "actors/mirror", "actors/twin",
 		"actors/system", "actors/replica", "actors/controller", "actors/coordinator", "actors/group", "actors/transaction", "actors/share", "actors/observer", "actors/explainer",
+		"actors/registry",
 	},
 
 	"cmd/input":      {"wire"},

@@ -1,0 +1,73 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+// Find returns the newest version of a subject that means the same as a schema.
+func (c *Catalog) Find(e *Examiner, subject string, text wire.SchemaText, deleted bool) (*Version, error) {
+	if _, err := c.Version(subject, Latest, deleted); err != nil {
+		return nil, err
+	}
+	v, err := c.match(e, subject, text, deleted)
+	if v == nil && err == nil {
+		err = Errorf(SchemaNotFound, "Schema not found")
+	}
+	return v, err
+}
+
+// match is like Find, but returns nil if there is no such version. It compares texts first, which needs no parsing of stored schemas.
+func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, deleted bool) (*Version, error) {
+	if v := c.withText(subject, text, deleted); v != nil {
+		return v, nil
+	}
+	offered, err := e.examineAny(c, text)
+	if err != nil {
+		return nil, err
+	}
+	if v := c.withText(subject, offered.printed, deleted); v != nil {
+		return v, nil
+	}
+	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
+		switch meaning, err := e.meaning(c, v.Schema); {
+		case err != nil:
+			return nil, err
+		case meaning == offered.meaning:
+			return v, nil
+		}
+	}
+	return nil, nil
+}
+
+func (c *Catalog) withText(subject string, text wire.SchemaText, deleted bool) *Version {
+	content := digestOf(text)
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return last(ofSubject(c.byContent[content], subject), deleted)
+}
+
+// Check returns why a schema is incompatible with one version of a subject, in the directions of the subject's level. For the number 0, it
+// checks the versions that a registration would check, and returns the reasons for the newest one that fails.
+func (c *Catalog) Check(e *Examiner, subject string, number int32, text wire.SchemaText) ([]string, error) {
+	config, _ := c.Config(subject)
+	level, versions := config.Level(), listed(c, c.subjects, subject, false)
+	if number != 0 {
+		v, err := c.Version(subject, number, false)
+		if err != nil {
+			return nil, err
+		}
+		versions = []*Version{v}
+	}
+	offered, err := e.examine(c, text, true)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range slices.Backward(versions) {
+		if reasons, err := e.judge(c, offered, v, level); err != nil || len(reasons) > 0 || !level.transitive() {
+			return reasons, err
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,151 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/schema/definition"
+)
+
+// Examiner parses and compares schemas for one request. It remembers its results, so a second decision about the request is quick.
+// The zero value works without a limit. An Examiner is not safe for concurrent use.
+type Examiner struct {
+	// Turn calls work once the broker has CPU time for it, or returns an error. It may be nil.
+	Turn func(work func()) error
+
+	offers []*offer
+}
+
+// offer is the schema of a request, parsed with certain references.
+type offer struct {
+	text   wire.SchemaText
+	files  []definition.File
+	strict bool
+
+	err                 error
+	parsed              *definition.Definition
+	printed, normalized wire.SchemaText
+	meaning             digest
+	verdicts            map[trial][]string
+}
+
+type trial struct {
+	against *Version
+	level   Level
+}
+
+func (e *Examiner) run(work func()) error {
+	if e.Turn != nil {
+		return e.Turn(work)
+	}
+	work()
+	return nil
+}
+
+// Inspect parses a stored schema, and calls use within the same turn.
+func (e *Examiner) Inspect(c *Catalog, s *Schema, use func(*definition.Definition)) error {
+	_, files, err := c.resolve(s.References, true)
+	if err != nil {
+		return err
+	}
+	var invalid error
+	err = e.run(func() {
+		var parsed *definition.Definition
+		if parsed, invalid = definition.ParseStored(s.Format, s.Text, files); invalid == nil {
+			use(parsed)
+		}
+	})
+	if invalid != nil {
+		return Errorf(InvalidSchema, "the stored schema with the id %d cannot be parsed: %v", s.ID, invalid)
+	}
+	return err
+}
+
+// examine parses the schema of a request. A new schema is parsed strictly, and cannot refer to soft-deleted versions.
+func (e *Examiner) examine(c *Catalog, text wire.SchemaText, strict bool) (*offer, error) {
+	references, files, err := c.resolve(text.References, !strict)
+	if err != nil {
+		return nil, err
+	}
+	text.References = references
+	for _, o := range e.offers {
+		if o.strict == strict && digestOf(o.text) == digestOf(text) && slices.Equal(o.files, files) {
+			return o, o.err
+		}
+	}
+	o := &offer{text: text, files: files, strict: strict, verdicts: map[trial][]string{}}
+	if err := e.run(o.parse); err != nil {
+		return nil, err
+	}
+	e.offers = append(e.offers, o)
+	return o, o.err
+}
+
+// examineAny also accepts what only an older registry has accepted, so that clients find their imported schemas.
+func (e *Examiner) examineAny(c *Catalog, text wire.SchemaText) (*offer, error) {
+	o, err := e.examine(c, text, true)
+	if CodeOf(err) == InvalidSchema {
+		return e.examine(c, text, false)
+	}
+	return o, err
+}
+
+func (o *offer) parse() {
+	parse := definition.ParseStored
+	if o.strict {
+		parse = definition.Parse
+	}
+	parsed, err := parse(o.text.Format, o.text.Text, o.files)
+	switch {
+	case errors.Is(err, definition.ErrTooLarge):
+		o.err = Errorf(TooLarge, "%v", err)
+	case err != nil:
+		o.err = Errorf(InvalidSchema, "invalid schema: %.2000v", err)
+	default:
+		o.parsed, o.printed, o.normalized = parsed, o.text, o.text
+		o.printed.Text, o.normalized.Text = parsed.Text(), parsed.Normalized()
+		o.meaning = digestOf(o.normalized)
+	}
+}
+
+// meaning returns the digest of the normal form of a stored schema. It is zero for a schema that cannot be parsed.
+func (e *Examiner) meaning(c *Catalog, s *Schema) (meaning digest, _ error) {
+	if known := s.meaning.Load(); known != nil {
+		return *known, nil
+	}
+	err := e.Inspect(c, s, func(d *definition.Definition) {
+		meaning = digestOf(wire.SchemaText{Format: s.Format, Text: d.Normalized(), References: s.References})
+	})
+	if code := CodeOf(err); err != nil && code != InvalidSchema && code != TooLarge {
+		return meaning, err
+	}
+	s.meaning.Store(new(meaning))
+	return meaning, nil
+}
+
+// judge returns why an offer is incompatible with a version.
+func (e *Examiner) judge(c *Catalog, o *offer, v *Version, level Level) ([]string, error) {
+	reasons, known := o.verdicts[trial{v, level}]
+	if known || !level.backward() && !level.forward() {
+		return reasons, nil
+	}
+	check := func(reader, writer *definition.Definition, roles string) {
+		for _, reason := range definition.Check(reader, writer) {
+			reasons = append(reasons, fmt.Sprintf("%s (%s)", reason, roles))
+		}
+	}
+	err := e.Inspect(c, v.Schema, func(old *definition.Definition) {
+		if level.backward() {
+			check(o.parsed, old, fmt.Sprintf("reader: the new schema, writer: version %d", v.Number))
+		}
+		if level.forward() {
+			check(old, o.parsed, fmt.Sprintf("reader: version %d, writer: the new schema", v.Number))
+		}
+	})
+	if err == nil {
+		o.verdicts[trial{v, level}] = reasons
+	}
+	return reasons, err
+}
