@@ -33,7 +33,7 @@ func isClientChange(command metadata.Command) bool {
 		return !c.DryRun
 	case metadata.DeleteTopics, metadata.CreateACLs, metadata.DeleteACLs, metadata.AlterCredentials,
 		metadata.ElectLeaders, metadata.AlterReassignments, metadata.RemoveBroker, metadata.ReleaseTopics,
-		metadata.CreateMirror, metadata.ChangeMirror, metadata.ResumeDeletions, metadata.ReleaseHolds:
+		metadata.CreateMirror, metadata.ChangeMirror, metadata.ResumeDeletions, metadata.ReleaseHolds, metadata.OwnSchemas:
 		return true
 	}
 	return false
