@@ -226,12 +226,11 @@ func (m *maker) describe(c *cut) (manifest *archive.Manifest, err error) {
 		}
 		manifest.Topics++
 		manifest.Partitions += int(t.Partitions)
-		if backup.Excluded(c.patterns, t.Name) {
+		if c.excludesTopic(t.Name) {
 			manifest.ExcludedTopics++
 		}
 	}
-	excluded := func(topic string) bool { return backup.Excluded(c.patterns, topic) }
-	backup.SetMirrored(&manifest.Backup, slices.DeleteFunc(c.image.MirroredNames(), excluded))
+	backup.SetMirrored(&manifest.Backup, slices.DeleteFunc(c.image.MirroredNames(), c.excludesTopic))
 	if m.key.Reveal() == "" || len(users) == 0 {
 		manifest.UsersLeftOut = len(users)
 		return manifest, nil

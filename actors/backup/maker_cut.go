@@ -37,7 +37,7 @@ func (c *cut) take(ctx context.Context) (err error) {
 	for tp := range c.image.Leaderless() {
 		switch t, _ := c.image.TopicByID(tp.Topic); {
 		case c.unavailable[t.Name] || c.omits(t.Name):
-		case backup.Excluded(c.patterns, t.Name):
+		case c.excludesTopic(t.Name):
 			c.unavailable[t.Name] = true
 		default: // a step would fail too, but only after it has delayed transactions
 			return fmt.Errorf("partition %d of topic %s has no leader", tp.Partition, t.Name)
@@ -62,7 +62,13 @@ func (c *cut) take(ctx context.Context) (err error) {
 // excludes reports whether the backup leaves out the records of a partition.
 func (c *cut) excludes(tp wire.TopicPartition) bool {
 	t, _ := c.image.TopicByID(tp.Topic)
-	return backup.Excluded(c.patterns, t.Name)
+	return c.excludesTopic(t.Name)
+}
+
+// excludesTopic reports whether the backup leaves out the records of a topic. No pattern applies to the schemas that the built-in
+// registry serves.
+func (c *cut) excludesTopic(name string) bool {
+	return backup.Excluded(c.patterns, name) && (name != wire.SchemasTopic || !c.image.Registry().Enabled)
 }
 
 // omits reports whether the backup lacks a topic because the topic is being restored, and no client can have used it yet.
@@ -85,7 +91,7 @@ func (c *cut) step(ctx context.Context, rules *backup.Cut) (*metadata.Local, err
 	switch step := rules.Step(); step {
 	case backup.Hold, backup.Release:
 		return nil, c.hold(ctx, requests, step == backup.Release)
-	case backup.ReadPositions, backup.ReadRecords:
+	case backup.ReadPositions, backup.ReadRecords, backup.ReadSchemas:
 		return nil, c.readEnds(ctx, requests)
 	case backup.ReadMetadata, backup.ConfirmMetadata:
 		if err := c.Controller.AskForError(ctx, metadata.ConfirmBackup{Number: c.order.Number}); err != nil {

@@ -46,7 +46,7 @@ func (c *cut) findUploaded(ctx context.Context) error {
 		t, _ := c.image.Topic(name)
 		for number := range t.Partitions {
 			tp := wire.TopicPartition{Topic: t.ID, Partition: number}
-			if head, _ := c.image.Tier(tp); !head.Empty() && !backup.Excluded(c.patterns, name) {
+			if head, _ := c.image.Tier(tp); !head.Empty() && !c.excludesTopic(name) {
 				found[tp] = &uploaded{head: head}
 			}
 		}

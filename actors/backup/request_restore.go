@@ -39,6 +39,7 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 		notes := append([]string{"this backup has been restored already, so nothing is changed"}, notesOnRepetition(&last, &order)...)
 		return wire.BegunRestore{Number: last.Number, Backup: m.Backup, Notes: notes}, nil
 	}
+	onSchemas := notesOnSchemas(image, &m.Backup, saved, &order)
 	if err := b.prepare(m, saved, &order); err != nil {
 		return wire.BegunRestore{}, refusal(err)
 	}
@@ -49,7 +50,7 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 	if err != nil {
 		return wire.BegunRestore{}, err
 	}
-	notes := b.notes(image, m, saved, &order)
+	notes := append(b.notes(image, m, saved, &order), onSchemas...)
 	if running := image.Restore(); running.Number == number {
 		notes = append(notes, notesOnRepetition(&running, &order)...)
 	}

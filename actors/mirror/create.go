@@ -81,6 +81,9 @@ func (p *planner) plan(ctx context.Context, source Source, command *metadata.Cre
 		return err
 	}
 	p.planTopics()
+	if err := p.noteSchemas(ctx, source); err != nil {
+		return err
+	}
 	groups, problems := readGroups(ctx, source, p.mirror, false)
 	p.Notes = append(p.Notes, shortened(problems)...)
 	for _, g := range groups {
@@ -160,6 +163,25 @@ func (p *planner) noteMistakes() {
 			p.note("this removes the throttle of %d bytes per second", old.BytesPerSecond)
 		}
 	}
+}
+
+// noteSchemas says whether the records come with the source's topic _schemas.
+func (p *planner) noteSchemas(ctx context.Context, source Source) error {
+	found, err := source.Survey(ctx, func(topic string) bool { return topic == wire.SchemasTopic }, false)
+	if err != nil {
+		return err
+	}
+	here, atSource := p.image.Registry(), len(found.Topics) > 0
+	local := p.image.Mirrored(here.Topic)
+	comes := atSource && local.ReadOnly() && local.SourceID == found.Topics[0].ID ||
+		slices.ContainsFunc(p.Topics, func(t wire.PlannedTopic) bool { return t.Name == wire.SchemasTopic && t.Problem == "" })
+	switch {
+	case !comes && (atSource || here.Owned):
+		p.note("the records come without the source's topic _schemas: here their schema ids may be unknown, or mean other schemas")
+	case comes && here.Enabled && !here.Owned:
+		p.note(`the schema registry here serves the source's schemas; run "troupe schema take-over", so that it accepts new ones after a promotion`)
+	}
+	return nil
 }
 
 func (p *planner) noteUsers(ctx context.Context, source Source) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,6 +27,7 @@ type steward struct {
 	groups    []mirror.Group // as the source had them at the last look
 	delivered mirror.Delivered
 	refusals  []string // why the last copy of the offsets before a promotion would fail
+	schemas   string   // why promoted records could lack their schemas, at the last check
 
 	problems      [areas][]string
 	waiting       string
@@ -129,7 +131,7 @@ func (s *steward) step(ctx context.Context) (busy bool) {
 			s.refusals = s.tryOffsets(ctx, source)
 		}
 		s.waiting = s.promote(ctx, source)
-		s.hindered = len(s.refusals) > 0 || !s.promotion.Ready()
+		s.hindered = len(s.refusals) > 0 || s.schemas != "" || !s.promotion.Ready()
 	}
 	if due {
 		s.look(ctx, source)
@@ -271,7 +273,8 @@ func (s *steward) promote(ctx context.Context, source Source) (waiting string) {
 		}
 		progress, _ = s.progress(ctx, s.mirror.ID)
 		reached, waiting = s.promotion.Check(s.mirror, s.topics(), round.Survey, progress, asked, s.Sys.Now())
-		return waiting
+		s.schemas = s.awaitedSchemas(round.Survey, progress)
+		return cmp.Or(s.schemas, waiting)
 	}
 	switch waiting := check(); {
 	case s.promotion.Ready() && len(s.refusals) > 0:
@@ -301,6 +304,15 @@ func (s *steward) promote(ctx context.Context, source Source) (waiting string) {
 	}
 	s.Sys.Logger.Info("mirrored topics promoted", "mirror", s.mirror.Name, "count", len(holding))
 	return ""
+}
+
+// awaitedSchemas returns what a promotion waits for if this cluster serves schemas, or "".
+func (s *steward) awaitedSchemas(found *mirror.Survey, progress mirror.Progress) string {
+	image := s.Sys.Image.Load()
+	if !image.Registry().Enabled {
+		return ""
+	}
+	return s.mirror.AwaitedSchemas(image.TopicsOfMirror(s.mirror.ID), found, progress)
 }
 
 // mark notes in the metadata which partitions have caught up. Their next leaders begin with that knowledge.

@@ -213,6 +213,9 @@ func (r *replicaActor) admit(m *produceMsg) error {
 	if !m.trusted && !r.serves() {
 		return errUnconfirmed
 	}
+	if err := r.sys.Image.Load().CheckUnowned(r.partition.Topic); err != nil && !m.trusted {
+		return err
+	}
 	return r.leader.Admit(m.Acks)
 }
 
@@ -301,9 +304,11 @@ func (r *replicaActor) onDeleteRecords(msg *deleteRecords) {
 
 // checkDelete returns the offset below which records are to be deleted, or an error if they must not be deleted.
 func (r *replicaActor) checkDelete(before wire.Offset) (wire.Offset, error) {
-	switch {
+	switch owned := r.sys.Image.Load().CheckUnowned(r.partition.Topic); {
 	case !r.serves():
 		return wire.NoOffset, errUnconfirmed
+	case owned != nil:
+		return wire.NoOffset, owned
 	case r.mirror.ReadOnly():
 		return wire.NoOffset, r.mirror.Refusal(r.partition.Topic)
 	case !r.log.Config().Delete:

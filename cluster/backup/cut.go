@@ -20,12 +20,16 @@ const (
 	// ReadMetadata gets an image with all changes so far. It is the metadata of the backup. The partitions with the
 	// positions must still have the same leaders, because a replaced leader may have reported an outdated end.
 	ReadMetadata
-	// ReadRecords reads the ends of all other partitions in that image.
+	// ReadRecords reads the ends of all other partitions in that image, except those of _schemas.
 	ReadRecords
+	// ReadSchemas reads the end of _schemas. It comes last, because a schema is registered before its first record is written. A
+	// cut without this topic skips the step.
+	ReadSchemas
 	// Release lets the coordinators go on. Each must confirm that it has held without a break.
 	Release
 	// ConfirmMetadata gets an image with all changes again. The transactions topic must still have the same leaders, or must
 	// still not exist. A replaced coordinator that lacks the newest image confirms its hold while its successor commits.
+	// The same goes for _schemas, whose replaced leader may have reported an outdated end.
 	ConfirmMetadata
 	// Done means that the cut is valid.
 	Done
@@ -73,11 +77,13 @@ func (c *Cut) Requests() (requests map[wire.BrokerID][]wire.TopicPartition, err 
 	case ReadRecords:
 		var names []string
 		for _, name := range c.view.TopicNames() {
-			if !wire.IsInternalTopic(name) && !c.omit(name) {
+			if !wire.IsInternalTopic(name) && name != wire.SchemasTopic && !c.omit(name) {
 				names = append(names, name)
 			}
 		}
 		return c.byLeader(names)
+	case ReadSchemas:
+		return c.byLeader([]string{wire.SchemasTopic})
 	case Release:
 		return c.held, nil
 	case ReadMetadata, ConfirmMetadata, Done:
@@ -94,6 +100,8 @@ func (c *Cut) Advance(image wire.View) error {
 		topics := []string{wire.TransactionsTopic}
 		if c.step == ReadMetadata {
 			topics = append(topics, positionTopics...)
+		} else if !c.omit(wire.SchemasTopic) {
+			topics = append(topics, wire.SchemasTopic)
 		}
 		for _, name := range topics {
 			if err := checkUnchanged(name, c.view, image); err != nil {
@@ -105,6 +113,9 @@ func (c *Cut) Advance(image wire.View) error {
 		c.view = image
 	}
 	c.step++
+	if _, exists := c.view.Topic(wire.SchemasTopic); c.step == ReadSchemas && (!exists || c.omit(wire.SchemasTopic)) {
+		c.step++
+	}
 	return nil
 }
 

@@ -27,6 +27,7 @@ func newCutView() *cutView {
 		wire.OffsetsTopic:      {2, []wire.Partition{{Leader: 2}}},
 		wire.ShareStateTopic:   {3, []wire.Partition{{Leader: 3}}},
 		"orders":               {4, []wire.Partition{{Leader: 1}, {Leader: 3}}},
+		wire.SchemasTopic:      {7, []wire.Partition{{Leader: 2}}},
 		"omitted":              {5, []wire.Partition{{Leader: wire.NoBroker}}},
 	}}
 }
@@ -77,12 +78,12 @@ func takeCut(first, next *cutView, from Step) (c *Cut, steps []string, err error
 	return c, steps, nil
 }
 
-func TestCutReadsPositionsThenRecordsOfNewImageDuringHold(t *testing.T) {
+func TestCutReadsPositionsThenRecordsThenSchemasOfNewImageDuringHold(t *testing.T) {
 	next := newCutView()
 	next.topics["orders"].partitions[0] = wire.Partition{Leader: 2, LeaderEpoch: 1}
 	next.topics["new"] = &cutTopic{6, []wire.Partition{{Leader: 1}}}
 	c, steps, err := takeCut(newCutView(), next, ReadMetadata)
-	want := []string{"1:1/0 1:1/2 2:1/1", "2:2/0 3:3/0", "", "1:6/0 2:4/0 3:4/1", "1:1/0 1:1/2 2:1/1", ""}
+	want := []string{"1:1/0 1:1/2 2:1/1", "2:2/0 3:3/0", "", "1:6/0 2:4/0 3:4/1", "2:7/0", "1:1/0 1:1/2 2:1/1", ""}
 	if err != nil || !slices.Equal(steps, want) {
 		t.Errorf("requests of the steps = %q, %v; want %q", steps, err, want)
 	}
@@ -119,6 +120,7 @@ func TestCutFailsIfCoordinatorsChange(t *testing.T) {
 	}{
 		{wire.TransactionsTopic, ReadMetadata},
 		{wire.TransactionsTopic, ConfirmMetadata},
+		{wire.SchemasTopic, ConfirmMetadata},
 		{wire.OffsetsTopic, ReadMetadata},
 		{wire.ShareStateTopic, ReadMetadata},
 	} {

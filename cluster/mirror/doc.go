@@ -10,6 +10,7 @@
 //	lineage.go     the id of a topic that is copied again
 //	offsets.go     where a group continues with an offset from before the promotion
 //	access.go      which ACLs follow once some topics are promoted
+//	schemas.go     when promoted records have their schemas
 //	settings.go    the settings of topics that follow
 //	source.go      what the rules learn from the source
 //

@@ -218,6 +218,9 @@ func (p *promotion) force(ctx context.Context, c *client.Client, m *client.Mirro
 		aborted := "the open transactions in " + rangesByTopic(open) + ", even if other partitions have their commits"
 		remarks = append(remarks, []string{"aborted", aborted})
 	}
+	if slices.ContainsFunc(m.Mirrored, func(t wire.MirroredTopic) bool { return t.Name == wire.SchemasTopic }) {
+		remarks = append(remarks, []string{"may lack schemas", "the newest records, if they were copied before their schemas in _schemas"})
+	}
 	remarks = slices.Concat(remarks, labelled("first copy not done", joinNames(unfinished)),
 		labelled("group offsets", offsetsAge(m, p.std.now())+"; groups repeat what they have read after the copied offsets"),
 		labelled("may skip records", uncopiedGroups(m)...), labelled("unverified", unverifiedOffsets(topics)...),

@@ -244,6 +244,13 @@ func TestForcedPromotionNamesGroupsWithoutCopiedOffset(t *testing.T) {
 	}
 }
 
+func TestForcedPromotionWarnsOfRecordsWithoutSchemas(t *testing.T) {
+	m := oldMirror(wire.MirrorFollowing)
+	m.Mirrored[0].Name = wire.SchemasTopic
+	_, b := serveMirror(t, wire.MirrorPlan{}, m)
+	b.expect(exitUsage, "may lack schemas", "give --yes", "", "mirror", "promote", "old", "orders", "--force")
+}
+
 func TestPromotionShowsUnverifiedOffsetsAndEarlierProblems(t *testing.T) {
 	m := oldMirror(wire.MirrorFollowing, wire.MirroredPartition{Unverified: wire.OffsetRange{Start: 5, End: 9}})
 	m.Problems = []string{"no ACL follows"}

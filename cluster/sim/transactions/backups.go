@@ -89,6 +89,8 @@ func (a *attempt) step() {
 		a.askAll(asked, a.readEnds, next)
 	case backup.ReadRecords:
 		a.askAll(asked, a.readEnds, func() { a.askAll(a.postponed, a.readEnds, next) })
+	case backup.ReadSchemas:
+		a.askAll(asked, a.readEnds, next)
 	case backup.ReadMetadata, backup.ConfirmMetadata:
 		w.At(w.delay(), nil, func() {
 			view := wire.View(w.image)
