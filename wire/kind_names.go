@@ -78,4 +78,5 @@ var clientKindNames = map[Kind]string{
 	136: "change_mirror",
 	137: "resume_deletions",
 	138: "end_holds",
+	139: "schema_registry",
 }

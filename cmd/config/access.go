@@ -41,7 +41,7 @@ func (c Config) validateAuthorizer() error {
 
 // ServedPort is a port of a broker, with the facts that decide whether it is open.
 type ServedPort struct {
-	Key           string // the setting with its address: KeyListen, KeyAdmin or KeyCluster
+	Key           string // the setting with its address: KeyListen, KeyAdmin, KeyRegistryListen or KeyCluster
 	Local         bool   // only programs on the broker's machine can reach it
 	Authenticates bool   // clients need a user or a certificate
 }
@@ -83,6 +83,7 @@ func (c Config) CertificateConcerns(now func() time.Time) (ports []doctor.PortCo
 			check(c.Listeners[i].Name, c.Listeners[i].TLS)
 		}
 		check(console.Listener, c.AdminSecurity.TLS)
+		check(RegistryListener, c.RegistryTLS)
 	}
 	if cfg, ok := c.ClusterCertificates(); ok {
 		check("cluster", &cfg)

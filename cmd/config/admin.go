@@ -7,7 +7,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
-	"github.com/troupe-mq/troupe/wire/console"
+	"github.com/troupe-mq/troupe/wire/web"
 )
 
 // AdminSecurity has the settings for the encryption of the admin port, and for its login.
@@ -33,13 +33,15 @@ func adminAddress(value string) string {
 	return strings.TrimRight(strings.TrimPrefix(strings.ToLower(value), httpsScheme), "/")
 }
 
-// adminTLS returns the certificates of the admin port, or nil if its address does not begin with https://.
-func (r reader) adminTLS(settings map[string]Setting) (*certs.Config, error) {
-	setting := settings[KeyAdmin]
-	if !strings.HasPrefix(strings.ToLower(setting.Value), httpsScheme) {
+func isHTTPS(value string) bool { return strings.HasPrefix(strings.ToLower(value), httpsScheme) }
+
+// httpTLS returns the certificates of the HTTP port with the given key and name, or nil if its address does not begin with https://.
+func (r reader) httpTLS(key, listener string, settings map[string]Setting) (*certs.Config, error) {
+	setting := settings[key]
+	if !isHTTPS(setting.Value) {
 		return nil, nil //nolint:nilnil // nil stands for no encryption
 	}
-	l := Listener{Name: console.Listener, Protocol: wire.ProtocolSSL}
+	l := Listener{Name: listener, Protocol: wire.ProtocolSSL}
 	if err := r.secure(&l, settings); err != nil {
 		return nil, fmt.Errorf("%s: %w", setting.Origin, err)
 	}
@@ -48,12 +50,17 @@ func (r reader) adminTLS(settings map[string]Setting) (*certs.Config, error) {
 
 // setAllowedHosts is the function ownKey.set of keyAllowedHosts.
 func setAllowedHosts(c *Config, value string, _ reader) error {
+	hosts, err := parseHosts(value)
+	c.AdminSecurity.AllowedHosts = strings.Join(hosts, ",")
+	return err
+}
+
+func parseHosts(value string) ([]string, error) {
 	hosts := slices.DeleteFunc(splitList(value), func(host string) bool { return host == "" })
 	for _, host := range hosts {
-		if err := console.ValidateHost(host); err != nil {
-			return err
+		if err := web.ValidateHost(host); err != nil {
+			return nil, err
 		}
 	}
-	c.AdminSecurity.AllowedHosts = strings.Join(hosts, ",")
-	return nil
+	return hosts, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/cmd/input"
+	"github.com/troupe-mq/troupe/wire/console"
 )
 
 // reader holds the settings that are needed to read other settings.
@@ -37,7 +38,10 @@ func newConfig(given map[string]Setting, r reader) (Config, error) {
 	if config.Listeners, err = r.readListeners(given); err != nil {
 		problems = append(problems, err)
 	}
-	if config.AdminSecurity.TLS, err = r.adminTLS(given); err != nil {
+	if config.AdminSecurity.TLS, err = r.httpTLS(KeyAdmin, console.Listener, given); err != nil {
+		problems = append(problems, err)
+	}
+	if config.RegistryTLS, err = r.httpTLS(KeyRegistryListen, RegistryListener, given); err != nil {
 		problems = append(problems, err)
 	}
 	if err = config.readStores(given); err != nil {
@@ -53,7 +57,7 @@ func newConfig(given map[string]Setting, r reader) (Config, error) {
 		return Config{}, err
 	}
 	config.objectToKeys(given, r.names)
-	config.Objections = append(config.Objections, replicationObjections(config.Static)...)
+	config.Objections = slices.Concat(config.Objections, replicationObjections(config.Static), config.registryObjections())
 	slices.Sort(config.Ignored)
 	if err := config.Validate(); err != nil {
 		return Config{}, err

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/certs"
 )
 
 // The keys of a broker's directories and addresses. A key that also exists in Kafka has Kafka's name. Each key also has a short
@@ -95,6 +96,7 @@ type Config struct {
 	Admin     string     // host:port of the admin server, or AdminOff
 
 	AdminSecurity AdminSecurity
+	RegistryTLS   *certs.Config // of RegistryPort; nil without TLS
 
 	Join             []string // host:port of each broker to join
 	ClusterAdvertise string   // host:port that other brokers connect to; port 0: the port of Cluster; "": derived from Cluster
@@ -157,7 +159,7 @@ func (c Config) Validate() error {
 			return fmt.Errorf("%s: %w", port.key, err)
 		}
 	}
-	return errors.Join(c.validatePorts(), c.validateCluster(), c.validateAuthorizer(), c.FirstUser.validate())
+	return errors.Join(c.validatePorts(), c.validateCluster(), c.validateAuthorizer(), c.validateRegistry(), c.FirstUser.validate())
 }
 
 // port is a configured port, with the key that sets it.
@@ -172,6 +174,9 @@ func (c Config) ports() []port {
 	list = append(list, port{KeyCluster, c.Cluster})
 	if c.Admin != AdminOff {
 		list = append(list, port{KeyAdmin, c.Admin})
+	}
+	if address := c.RegistryPort().Address; address != "" {
+		list = append(list, port{KeyRegistryListen, address})
 	}
 	return list
 }

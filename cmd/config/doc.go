@@ -28,6 +28,7 @@
 //	access.go        the authorizer, open ports and certificates; first_user.go: the users of a new cluster
 //	cluster.go       the connections to other brokers; quorum.go: the settings of Kafka's controllers
 //	admin.go         the admin port; schema_registry.go: the registry of the console
+//	registry_port.go the port of the built-in schema registry
 //	stores.go        the stores for backups and tiered topics
 //	secure_plan.go   the changes that close the open ports of a broker; secure_ports.go: free ports for them
 package config

@@ -114,11 +114,26 @@ var ownKeys = map[string]ownKey{
 		doc: "The file with the password of first.user. Only the broker that founds the cluster reads it.",
 		set: setPath(func(c *Config) *string { return &c.FirstUser.PasswordFile }),
 	},
+	KeyRegistryListen: {
+		doc:       "The address of the built-in schema registry: host:port, the same after https:// for TLS, or off. The usual port is 8081.",
+		byDefault: AdminOff,
+		set:       checkWith(parseRegistryAddress),
+	},
+	KeyRegistryLogin: {
+		doc: "Whether the port of the schema registry demands a password, a token or a certificate. By default, it does if any listener does.",
+		set: checkWith(parseBool),
+	},
+	keyRegistryClearText: {
+		doc:       "Whether the port of the schema registry accepts passwords and tokens from the network without TLS, such as behind a proxy.",
+		byDefault: "false",
+		set:       checkWith(parseBool),
+	},
+	keyRegistryHosts: {doc: "Like admin.allowed.hosts, for the port of the schema registry.", set: checkWith(parseHosts)},
 	keyRegistryURL: {
 		doc:    "The address of the schema registry with which the console decodes records, or several addresses separated by commas.",
 		secret: true, // the address may have a login
 	},
-	keyRegistryLogin: {doc: "The login at the schema registry, as user:password.", secret: true},
+	keyRegistryUser: {doc: "The login at the schema registry, as user:password.", secret: true},
 	registryPrefix + "basic.auth.credentials.source": {
 		doc: "USER_INFO or URL, as for Confluent's clients. The broker finds the login in both places without this setting.",
 		set: checkCredentialsSource,
@@ -132,6 +147,14 @@ var ownKeys = map[string]ownKey{
 	registryPrefix + "ssl.keystore.password":   {doc: "The password of the key store for the schema registry.", secret: true},
 	registryPrefix + "ssl.keystore.type":       {doc: "Accepted as for Confluent's clients. The broker recognizes the format itself."},
 	registryPrefix + "ssl.key.password":        {doc: "The password of the private key for the schema registry, if it has its own.", secret: true},
+}
+
+// checkWith returns the function ownKey.set for a value that stays in Config.Static.
+func checkWith[T any](parse func(string) (T, error)) func(*Config, string, reader) error {
+	return func(_ *Config, value string, _ reader) error {
+		_, err := parse(value)
+		return err
+	}
 }
 
 // setPath returns the function ownKey.set for a field that holds the path of a file.

@@ -111,7 +111,7 @@ func isBrokerKey(key string) bool {
 // knowsListener reports whether this broker has a listener, or another broker with the same configuration may have it.
 func (c *Config) knowsListener(name string, names listenerNames) bool {
 	_, mapped := names.mapped(name)
-	return mapped || names.isController(name) || strings.EqualFold(name, console.Listener) ||
+	return mapped || names.isController(name) || strings.EqualFold(name, console.Listener) || strings.EqualFold(name, RegistryListener) ||
 		slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Name == name })
 }
 

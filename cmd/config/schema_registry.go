@@ -14,9 +14,9 @@ import (
 
 // The keys for the schema registry of the console have the names that Confluent's clients use.
 const (
-	registryPrefix   = "schema.registry."
-	keyRegistryURL   = registryPrefix + "url"
-	keyRegistryLogin = registryPrefix + "basic.auth.user.info"
+	registryPrefix  = "schema.registry."
+	keyRegistryURL  = registryPrefix + "url"
+	keyRegistryUser = registryPrefix + "basic.auth.user.info"
 )
 
 // registrySettings says how the console reaches the schema registry.
@@ -28,12 +28,12 @@ type registrySettings struct {
 
 // readRegistry checks the settings of the schema registry. It returns nil if there is no registry, and opens no files.
 func readRegistry(settings map[string]Setting) (*registrySettings, error) {
-	url, login := settings[keyRegistryURL], settings[keyRegistryLogin]
+	url, login := settings[keyRegistryURL], settings[keyRegistryUser]
 	if url.Value == "" {
 		return nil, nil //nolint:nilnil // nil stands for no registry
 	}
 	if login.Value != "" && !strings.Contains(login.Value, ":") {
-		return nil, fmt.Errorf("%s: write %s as user:password", login.Origin, keyRegistryLogin)
+		return nil, fmt.Errorf("%s: write %s as user:password", login.Origin, keyRegistryUser)
 	}
 	s := &registrySettings{url: wire.NewSecret(url.Value), login: wire.NewSecret(login.Value)}
 	if _, err := schema.NewRegistry(s.config()); err != nil {

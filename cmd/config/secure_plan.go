@@ -28,6 +28,9 @@ type SecurePlan struct {
 	Authorize bool     // last step: check the permissions of clients
 	Address   string   // host:port of a listener with authentication, for clients; "" if there is none
 
+	RegistryLogin bool   // last step, and not earlier: demand logins at the port of the schema registry
+	RegistryTLS   string // last step: host:port of that port, if it needs TLS for the passwords
+
 	Both   ListenerSettings // for the time between the two steps: open listeners, and those with authentication
 	Closed ListenerSettings // for the time after the last step: only listeners with authentication
 }
@@ -72,9 +75,10 @@ func PlanSecurity(config map[string]string, host string, authorizer bool, taken 
 		}
 	}
 	admin := cmp.Or(config[KeyAdmin], Default().Admin)
-	certified := strings.HasPrefix(strings.ToLower(admin), httpsScheme) && requiresCertificates(console.Listener, config)
+	certified := isHTTPS(admin) && requiresCertificates(console.Listener, config)
 	adminOpen := admin != AdminOff && !isLocal(adminAddress(admin)) && open(KeyAdmin, adminAddress(admin), certified)
 	plan.Authorize = len(plan.Open) > 0 || adminOpen || authorizer && !broker.Authorizes()
+	plan.closeRegistry(broker, slices.ContainsFunc(clients, func(l listenerEntry) bool { return names.authenticates(l.name, config) }))
 	if open(KeyCluster, cluster, false) {
 		plan.Certificates, plan.OnlyTLS, plan.GossipKey = broker.ClusterTLS.Cert == "", broker.LinksAreOpen(), broker.ClusterKeyFile == ""
 	}
@@ -89,6 +93,20 @@ func PlanSecurity(config map[string]string, host string, authorizer bool, taken 
 		plan.Address = addressOf(secured, advertised, host)
 	}
 	return plan, nil
+}
+
+// closeRegistry plans the changes of the schema registry's port. The parameter "logins" says whether any listener authenticates.
+func (p *SecurePlan) closeRegistry(broker Config, logins bool) {
+	port, encrypted := broker.RegistryPort(), isHTTPS(broker.Static[KeyRegistryListen])
+	if port.Address == "" || broker.Bool(KeyRegistryLogin, logins) || encrypted && requiresCertificates(RegistryListener, broker.Static) {
+		return
+	}
+	local := isLocal(port.Address)
+	p.Authorize = p.Authorize || broker.IsOpen(ServedPort{Key: KeyRegistryListen, Local: local})
+	p.RegistryLogin = p.Authorize
+	if p.RegistryLogin && !encrypted && !local && !port.ClearText {
+		p.RegistryTLS = port.Address
+	}
 }
 
 // add plans a new listener with encryption and logins. Its port is the next free one after the port of the given open
@@ -143,9 +161,9 @@ func PlanNewBroker(config map[string]string, addresses []string, host string, au
 		moved[key] = strings.Join(texts, ",")
 	}
 	moved[KeyCluster] = move(cmp.Or(config[KeyCluster], Default().Cluster))
+	same := moveRegistry(moved, move)
 	plan, err := PlanSecurity(moved, host, authorizer, taken...)
 
-	var same []Setting
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		o, ofListener := SplitOverride(key)
 		security := key == keyProtocols || key == KeyAuthorizer || key == KeyOpenWithoutACL || key == KeySuperUsers || settings.IsListenerKey(key)
@@ -158,6 +176,24 @@ func PlanNewBroker(config map[string]string, addresses []string, host string, au
 		same = append(same, Setting{Key: KeyClusterAdvertise, Value: net.JoinHostPort(host, port)})
 	}
 	return plan, append(same, ownAdminPort(moved, taken)...), err
+}
+
+// moveRegistry gives the schema registry in a configuration the address of a new broker, and returns the settings of its port.
+func moveRegistry(config map[string]string, move func(address string) string) (same []Setting) {
+	switch address := protectionOf(config).RegistryPort().Address; {
+	case address == "":
+		return nil
+	case isHTTPS(config[KeyRegistryListen]):
+		config[KeyRegistryListen] = httpsScheme + move(address)
+	default:
+		config[KeyRegistryListen] = move(address)
+	}
+	for _, key := range []string{KeyRegistryListen, KeyRegistryLogin, keyRegistryClearText, keyRegistryHosts} {
+		if value, set := config[key]; set {
+			same = append(same, Setting{Key: key, Value: value})
+		}
+	}
+	return same
 }
 
 // ownAdminPort returns a setting for the admin port of a new broker, if another broker has the default port. Without the

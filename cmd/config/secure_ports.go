@@ -13,6 +13,7 @@ import (
 func Ports(config map[string]string) (ports []uint16, everywhere bool) {
 	names := listenerNames{controllers: config[keyControllerNames], protocols: config[keyProtocols]}
 	addresses := []string{cmp.Or(config[KeyCluster], Default().Cluster), adminAddress(cmp.Or(config[KeyAdmin], Default().Admin))}
+	addresses = append(addresses, protectionOf(config).RegistryPort().Address)
 	listeners, advertised := names.configured(config)
 	for _, l := range slices.Concat(listeners, advertised) {
 		addresses = append(addresses, l.address)

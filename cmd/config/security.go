@@ -223,6 +223,9 @@ func (c *Config) checkSecurity(given map[string]Setting, r reader) error {
 	if admin := c.AdminSecurity.TLS; admin != nil {
 		secured = append(slices.Clone(secured), Listener{Name: console.Listener, TLS: admin})
 	}
+	if c.RegistryTLS != nil {
+		secured = append(slices.Clone(secured), Listener{Name: RegistryListener, TLS: c.RegistryTLS})
+	}
 	for _, l := range c.Listeners {
 		if l.SASL != nil {
 			c.Objections = slices.Concat(c.Objections, l.SASL.objections, inheritedClientAuth(&l, given))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,8 @@ func newBroker(ctx context.Context, c *Cluster, id int, cfg Config) (*Broker, er
 	return b, nil
 }
 
+const anyLocalPort = "127.0.0.1:0"
+
 // assignPorts reserves new ports for the next start of the broker.
 func (b *Broker) assignPorts(ctx context.Context) error {
 	clients, err := reservePort(ctx)
@@ -72,7 +75,16 @@ func (b *Broker) assignPorts(ctx context.Context) error {
 		clients.release()
 		return err
 	}
-	b.ports.Store(&ports{clients: clients, peers: peers, former: b.ports.Load()})
+	next := &ports{clients: clients, peers: peers}
+	if b.cfg.RegistryPort().Address == anyLocalPort { // only the first time, so the registry keeps its address
+		if next.registry, err = reservePort(ctx); err != nil {
+			next.release()
+			return err
+		}
+		b.cfg.Static[config.KeyRegistryListen] = strings.Replace(b.cfg.Static[config.KeyRegistryListen], anyLocalPort, next.registry.address, 1)
+	}
+	next.former = b.ports.Load()
+	b.ports.Store(next)
 	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(clients.address), peers.address
 	return nil
 }
@@ -92,6 +104,17 @@ func (b *Broker) AdminAddr() string {
 		return ""
 	}
 	return b.node.Ready().Admin
+}
+
+// RegistryAddr is like AdminAddr, for the schema registry and the setting schema.registry.listen. With the value "127.0.0.1:0", each
+// broker gets a free port, and keeps it across restarts.
+func (b *Broker) RegistryAddr() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.node == nil {
+		return ""
+	}
+	return b.node.Ready().Registry
 }
 
 // String returns a name for messages, such as "broker 2".

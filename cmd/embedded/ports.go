@@ -20,6 +20,7 @@ const (
 // ports are the ports of a broker.
 type ports struct {
 	clients, peers *port
+	registry       *port  // nil unless this package chooses the port of the schema registry
 	former         *ports // the ports before Broker.Move; they stay reserved, so that old clients reach no other cluster
 }
 
@@ -27,6 +28,9 @@ func (p *ports) release() {
 	for ; p != nil; p = p.former {
 		p.clients.release()
 		p.peers.release()
+		if p.registry != nil {
+			p.registry.release()
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ func (n *Node) startConsole(ctx context.Context) error {
 	}
 	cfg.Version, cfg.Kill, cfg.Faults, cfg.Now = n.opts.Version, n.kill, n.opts.Faults, n.opts.Now
 	cfg.Authorizer, cfg.Monitoring, cfg.Audit = n.cfg.Authorizes(), n.cfg.AdminSecurity.Monitoring, n.auditLog()
-	cfg.Warnings = n.warnings
+	cfg.Warnings, cfg.Schemas = n.warnings, n.schemas.handler
 	var err error
 	if cfg.ChaosToken, err = n.cfg.ChaosToken(); err != nil {
 		return err
@@ -28,8 +28,7 @@ func (n *Node) startConsole(ctx context.Context) error {
 	if cfg.Registry, err = n.cfg.OpenRegistry(n.opts.Now, n.log); err != nil {
 		return err
 	}
-	cfg.Logins, err = sasl.NewServer(sasl.Config{Mechanisms: []string{sasl.Plain}, Users: n.passwords(), RefusalDelay: sasl.DefaultRefusalDelay})
-	if err != nil {
+	if cfg.Logins, err = n.passwordServer(); err != nil {
 		return err
 	}
 	var listener net.Listener = newBoundedListener(n.admin, "admin", n.files.admin, n.log)
@@ -46,6 +45,11 @@ func (n *Node) startConsole(ctx context.Context) error {
 	}
 	n.run("admin server", func() error { return n.console.Serve(listener) })
 	return nil
+}
+
+// passwordServer returns a server that checks the passwords of the cluster's users, for an HTTP port.
+func (n *Node) passwordServer() (*sasl.Server, error) {
+	return sasl.NewServer(sasl.Config{Mechanisms: []string{sasl.Plain}, Users: n.passwords(), RefusalDelay: sasl.DefaultRefusalDelay})
 }
 
 // tlsListener encrypts the connections that it accepts.

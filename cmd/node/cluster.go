@@ -104,7 +104,7 @@ func (n *Node) newRegistration() (metadata.RegisterBroker, error) {
 		ID:              id, Incarnation: n.incarnation, Directories: directories, Replaced: replaced,
 		Host: main.Host, Port: main.Port, Endpoints: endpoints,
 		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[config.KeyRack], BootID: boot, Fenced: true, Starts: n.recordStart(),
-		SchemaRegistry: !slices.Contains([]string{"", config.AdminOff}, n.cfg.Static["schema.registry.listen"]),
+		SchemaRegistry: n.schemas.socket != nil,
 	}, nil
 }
 

@@ -20,6 +20,7 @@
 //	client_port.go        the port for clients, also during the start; mux.go: its two protocols
 //	listener_stores*.go   key stores and trust stores that change at run time
 //	admin_port.go         the port for the console and the metrics; probes.go: the port for Kubernetes
+//	registry_port.go      the port of the schema registry
 //	open_ports.go         warnings about ports that any program can use without authentication
 //	cluster_port.go       the port for other brokers, with three protocols
 //	wrong_port.go         answers for connections to the wrong port

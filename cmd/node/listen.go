@@ -24,10 +24,15 @@ func (n *Node) listen(ctx context.Context) error {
 		if p.logins, err = n.openLogins(&l); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		if p.socket, err = n.listenForClients(ctx, l.Address); err != nil {
+		if p.socket, err = n.listenForClients(ctx, config.KeyListen, l.Address); err != nil {
 			return err
 		}
 		n.clients = append(n.clients, p)
+	}
+	if address := n.cfg.RegistryPort().Address; address != "" {
+		if n.schemas.socket, err = n.listenForClients(ctx, config.KeyRegistryListen, address); err != nil {
+			return err
+		}
 	}
 	if n.cfg.Admin != config.AdminOff {
 		_, configured := n.cfg.Static[config.KeyAdmin]
@@ -39,6 +44,10 @@ func (n *Node) listen(ctx context.Context) error {
 			return err
 		}
 	}
+	return n.listenForBrokers(ctx)
+}
+
+func (n *Node) listenForBrokers(ctx context.Context) (err error) {
 	if n.controllers = n.opts.Controllers; n.controllers == nil && n.cfg.Quorum.Listen != "" {
 		if n.controllers, err = listenAt(ctx, config.KeyListen, n.cfg.Quorum.Listen); err != nil {
 			return err
@@ -56,11 +65,11 @@ func (n *Node) listen(ctx context.Context) error {
 	})
 }
 
-func (n *Node) listenForClients(ctx context.Context, address string) (net.Listener, error) {
+func (n *Node) listenForClients(ctx context.Context, key, address string) (net.Listener, error) {
 	if n.opts.Listen != nil {
 		return n.opts.Listen(address)
 	}
-	return listenAt(ctx, config.KeyListen, address)
+	return listenAt(ctx, key, address)
 }
 
 // orAnyPort listens at an address. If its port is in use and anyPort is set, it takes a free port instead. So several

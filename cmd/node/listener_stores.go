@@ -78,10 +78,11 @@ type openedStores struct {
 
 func (n *Node) storesPath() string { return filepath.Join(n.cfg.Data[0], storesFile) }
 
-// openStores reads the certificates of a port. For a listener or the admin port, it applies the changes in storesFile.
+// openStores reads the certificates of a port. For a listener or an HTTP port, it applies the changes in storesFile.
 func (n *Node) openStores(listener string, configured certs.Config) (*certs.Source, error) {
 	log := n.log.With("listener", listener)
-	if listener != console.Listener && !slices.ContainsFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Name == listener }) {
+	isHTTP := listener == console.Listener || listener == config.RegistryListener
+	if !isHTTP && !slices.ContainsFunc(n.cfg.Listeners, func(l config.Listener) bool { return l.Name == listener }) {
 		return certs.Open(configured, n.opts.Now, log)
 	}
 	s := &n.stores

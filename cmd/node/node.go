@@ -33,6 +33,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/kafka"
 	"github.com/troupe-mq/troupe/wire/native"
 	"github.com/troupe-mq/troupe/wire/peer"
+	"github.com/troupe-mq/troupe/wire/registry"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/throttle"
@@ -88,6 +89,7 @@ type Ready struct {
 	Data                  string   // log directories, separated by commas
 	ClusterID             string
 	BrokerID              wire.BrokerID
+	Registry              string // host:port of the schema registry, or ""
 }
 
 // Node is a running broker.
@@ -142,6 +144,7 @@ type Node struct {
 	kafka   *kafka.Server
 	native  *native.Server
 	console *console.Console
+	schemas schemaRegistry
 
 	status      atomic.Pointer[string] // what the starting broker waits for
 	claim       refusedClaim
@@ -177,12 +180,13 @@ func Start(ctx context.Context, cfg config.Config, opts Options) (*Node, error) 
 	n.usage = n.newUsage()
 	n.clientLimit.Store(int64(n.files.clients))
 	n.registry.MustRegister(buildInfo(n.opts.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.schemas.handler = registry.NewHandler(n.registryBackend, n.registry)
 	ctx, n.left.abandon = context.WithCancelCause(ctx)
 	defer n.left.abandon(nil)
 	for _, step := range []func(context.Context) error{
 		n.emptyRemovedDirectories, n.applyQuorum, n.checkObjections, n.listen, n.findOpenPorts, n.openDirectories, n.saveQuorumUse,
-		n.markImage, n.checkRecovery, n.finishYielding, n.startConsole, n.openClusterPort, n.openClientPorts, n.joinCluster, n.checkCopy,
-		n.connect, n.startActors, n.writeRejoinMarker, n.recordRegistration, n.createFirstTopics, n.serveClients,
+		n.markImage, n.checkRecovery, n.finishYielding, n.startConsole, n.openClusterPort, n.openClientPorts, n.openRegistryPort,
+		n.joinCluster, n.checkCopy, n.connect, n.startActors, n.writeRejoinMarker, n.recordRegistration, n.createFirstTopics, n.serveClients,
 	} {
 		if err := step(ctx); err != nil {
 			if cause := context.Cause(ctx); errors.As(cause, new(*copyError)) {
@@ -311,6 +315,9 @@ func (n *Node) newReady(identity storage.Identity) Ready {
 	if n.admin != nil {
 		r.Admin = n.admin.Addr().String()
 	}
+	if n.schemas.socket != nil {
+		r.Registry = n.schemas.socket.Addr().String()
+	}
 	return r
 }
 
@@ -325,11 +332,14 @@ func (n *Node) serveClients(context.Context) error {
 	n.kafka = kafka.New(kafkaConfig, backend, n.log, kafka.NewMetrics(n.registry), n.opts.Now)
 	nativeConfig := native.DefaultConfig()
 	nativeConfig.Memory, nativeConfig.Usage, nativeConfig.Audit = n.memory, n.usage, kafkaConfig.Audit
-	nativeConfig.Connections, nativeConfig.Activity = &n.connections, &n.activity
+	nativeConfig.Connections, nativeConfig.Activity, nativeConfig.SchemaRegistry = &n.connections, &n.activity, n.schemas.handler.Call
 	n.native = native.New(nativeConfig, backend, n.broker.Forwarder(), n.log, nativeMetrics(n.registry), n.opts.Now)
 	if wanted := int(n.cfg.Number(settings.KeyMaxConnections)); n.files.clients < wanted {
 		n.log.Info("fewer connections than max.connections are accepted, to keep files and memory for the broker",
 			"max_connections", wanted, "accepted", n.files.clients, "file_limit", n.opts.Files, "memory_limit", n.opts.Memory)
+	}
+	if n.schemas.socket != nil {
+		n.broker.Registry().Known() // begins to load the schemas
 	}
 	n.warnOfLockout()
 	n.reportFirstUser()

@@ -85,7 +85,7 @@ func (n *Node) closeParts(ctx context.Context) error {
 	for _, p := range n.clients {
 		_ = p.socket.Close()
 	}
-	for _, l := range []io.Closer{n.cluster, n.controllers, n.packets, n.admin} {
+	for _, l := range []io.Closer{n.cluster, n.controllers, n.packets, n.admin, n.schemas.socket} {
 		if l != nil {
 			_ = l.Close()
 		}
@@ -198,6 +198,7 @@ func (n *Node) stopClients(ctx context.Context) {
 		servers.Go(func() { errs[0] = n.kafka.Shutdown(ctx) })
 		servers.Go(func() { errs[1] = n.native.Shutdown(ctx) })
 	}
+	servers.Go(func() { n.schemas.shutdown(ctx) })
 	servers.Wait()
 	for _, port := range ports {
 		errs = append(errs, port.acceptor.wait(ctx))

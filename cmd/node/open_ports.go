@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cmd/config"
-	"github.com/troupe-mq/troupe/wire"
 )
 
 // openPorts are the ports that any program in the network can use without authentication.
@@ -83,11 +82,11 @@ func (n *Node) warnings() []string {
 func (n *Node) openPorts() (open openPorts) {
 	open.superUsers = n.cfg.Static[config.KeySuperUsers] != "" && !n.cfg.Authorizes()
 	check := func(key string, socket net.Listener, authenticates bool) {
-		p := config.ServedPort{Key: key, Local: wire.IsLoopback(wire.HostOf(socket.Addr())), Authenticates: authenticates}
+		p := config.ServedPort{Key: key, Local: isLoopback(socket), Authenticates: authenticates}
 		switch {
 		case n.cfg.IsOpen(p):
 			open.ports = append(open.ports, portOf(socket.Addr())+" ("+key+")")
-		case key == config.KeyListen && !p.Local && !n.cfg.Authorizes():
+		case (key == config.KeyListen || key == config.KeyRegistryListen) && !p.Local && !n.cfg.Authorizes():
 			open.guarded++
 		}
 	}
@@ -96,6 +95,9 @@ func (n *Node) openPorts() (open openPorts) {
 	}
 	if n.admin != nil {
 		check(config.KeyAdmin, n.admin, config.NeedsCertificate(n.cfg.AdminSecurity.TLS))
+	}
+	if n.schemas.socket != nil {
+		check(config.KeyRegistryListen, n.schemas.socket, n.cfg.RegistryPort().NeedsLogin || config.NeedsCertificate(n.cfg.RegistryTLS))
 	}
 	switch {
 	case len(open.ports) == 0:

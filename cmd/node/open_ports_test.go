@@ -160,6 +160,7 @@ func TestSecurePlanHasOnlyWhatBrokerLacks(t *testing.T) {
 		}
 		return all
 	}
+	registry := map[string]string{config.KeyRegistryListen: "0.0.0.0:8081"}
 	for name, c := range map[string]struct {
 		config map[string]string
 		want   config.SecurePlan // without addresses
@@ -178,8 +179,13 @@ func TestSecurePlanHasOnlyWhatBrokerLacks(t *testing.T) {
 		"admin port is open":                    {with(users, brokers, map[string]string{config.KeyAdmin: "0.0.0.0:9644"}), config.SecurePlan{Authorize: true}},
 		"authorizer closes admin port":          {with(users, brokers, map[string]string{config.KeyAdmin: "0.0.0.0:9644", config.KeyAuthorizer: config.StandardAuthorizer}), config.SecurePlan{}},
 		"resources without ACL are open to all": {with(open, brokers, map[string]string{config.KeyAuthorizer: config.StandardAuthorizer, config.KeyOpenWithoutACL: "true"}), config.SecurePlan{AddListener: true, Open: []string{"PLAINTEXT"}, Authorize: true}},
-		"closed with users":                     {with(users, brokers), config.SecurePlan{}},
-		"closed with certificates":              {with(certificates, brokers), config.SecurePlan{}},
+		"registry has the logins of clients":    {with(users, brokers, registry), config.SecurePlan{}},
+		"registry is open": {
+			with(users, brokers, registry, map[string]string{config.KeyRegistryLogin: "false"}),
+			config.SecurePlan{Authorize: true, RegistryLogin: true, RegistryTLS: "0.0.0.0:8081"},
+		},
+		"closed with users":        {with(users, brokers), config.SecurePlan{}},
+		"closed with certificates": {with(certificates, brokers), config.SecurePlan{}},
 	} {
 		plan, err := config.PlanSecurity(c.config, "host1", false)
 		if err != nil {
@@ -201,6 +207,9 @@ func TestSecurePlanHasOnlyWhatBrokerLacks(t *testing.T) {
 			continue
 		}
 		n := &Node{cfg: cfg, admin: boundAt{address: cfg.Admin}, cluster: boundAt{address: cfg.Cluster}}
+		if address := cfg.RegistryPort().Address; address != "" {
+			n.schemas.socket = boundAt{address: address}
+		}
 		for _, l := range cfg.Listeners {
 			n.clients = append(n.clients, &clientPort{Listener: l, socket: boundAt{address: l.Address}})
 		}

@@ -312,6 +312,23 @@ func TestChartAgreesWithBrokerOnVolumeAndPort(t *testing.T) {
 	}
 }
 
+func TestChartOpensSchemaRegistryOnlyIfAsked(t *testing.T) {
+	needHelm(t)
+	const enabled = "schemaRegistry: {enabled: true}\n"
+	for values, want := range map[string][]string{
+		enabled:                                  {"0.0.0.0:8081", "containerPort: 8081", "port: 8081, targetPort: registry"},
+		enabled + "tls: {existingSecret: s}":     {"https://0.0.0.0:8081"},
+		enabled + "auth: {existingSecret: s}":    {"schemaRegistry with auth needs tls.existingSecret"},
+		`config: {schema.registry.listen: ":9"}`: {"{name: registry, containerPort: 9}", "targetPort: registry"},
+	} {
+		out, _ := runHelm(t, "template", values) // the output has the error
+		wantTexts(t, values, out, want...)
+	}
+	if out, err := runHelm(t, "template", "schemaRegistry: null"); err != nil || strings.Contains(strings.ToLower(out), "registry") {
+		t.Errorf("chart without the registry = %v, %s; want no mention of it", err, out)
+	}
+}
+
 func TestChartRefusesValuesThatCannotWorkByName(t *testing.T) {
 	needHelm(t)
 	const sameAddress = `config: {advertised.listeners: "PLAINTEXT://kafka:9092"}`

@@ -60,6 +60,7 @@ contains the metadata (__cluster_metadata) and must stay the first. The order of
 As soon as the broker serves clients, it writes one line with its addresses to stdout. If the controller has not
 unfenced the broker yet, the line waits up to 3 seconds for that:
   ready kafka=H:P cluster=H:P admin=H:P data=DIR,DIR cluster_id=ID broker_id=N
+With schema.registry.listen, registry=H:P follows.
 If there are several listeners, the line ends with listeners=NAME://H:P,NAME://H:P. The log goes to stderr.`
 
 func newBroker(environ []string) *cobra.Command {
@@ -265,6 +266,9 @@ func awaitEnd(ctx context.Context, ended <-chan error, check func() error, annou
 func formatReady(ready *node.Ready) string {
 	line := fmt.Sprintf("ready kafka=%s cluster=%s admin=%s data=%s cluster_id=%s broker_id=%d",
 		ready.Kafka, ready.Cluster, ready.Admin, ready.Data, ready.ClusterID, ready.BrokerID)
+	if ready.Registry != "" {
+		line += " registry=" + ready.Registry
+	}
 	if len(ready.Listeners) > 1 {
 		line += " listeners=" + strings.Join(ready.Listeners, ",")
 	}

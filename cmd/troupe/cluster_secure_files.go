@@ -21,6 +21,9 @@ import (
 // addedListener begins the keys for the listener that the command adds.
 const addedListener = "listener.name.sasl_ssl."
 
+// registryListener begins the keys for the port of the schema registry.
+const registryListener = "listener.name.registry."
+
 // directory returns the directory with the files of a broker. Its name is broker-ID, or broker-HOST if the broker had
 // no id yet (--add-broker). Further brokers on a host have broker-HOST-2, and so on.
 func (s *securing) directory(b *securedBroker) string {
@@ -37,12 +40,16 @@ func (s *securing) directory(b *securedBroker) string {
 	return byID
 }
 
+func (b *securedBroker) needsCertificate() bool {
+	return b.plan.AddListener || b.plan.Certificates || b.plan.RegistryTLS != ""
+}
+
 // usedDirectory returns the name of the directory from which a running broker reads its certificate.
 func (b *securedBroker) usedDirectory() string { return filepath.Base(installedDirectory(b.config)) }
 
 // installedDirectory returns the directory in which the settings of a broker expect certificateFile, or "".
 func installedDirectory(settings map[string]string) string {
-	for _, key := range []string{config.KeyClusterTLSCert, addedListener + "ssl.keystore.location"} {
+	for _, key := range []string{config.KeyClusterTLSCert, addedListener + "ssl.keystore.location", registryListener + "ssl.keystore.location"} {
 		if dir, _, found := strings.Cut(settings[key], "/"+certificateFile); found {
 			return dir
 		}
@@ -83,7 +90,7 @@ func (s *securing) create(ctx context.Context, c *client.Client) (created string
 		return "", nil // nothing is missing
 	}
 	var authority *certs.Authority
-	if s.any(func(b *securedBroker) bool { return b.plan.AddListener || b.plan.Certificates }) {
+	if s.any((*securedBroker).needsCertificate) {
 		if authority, err = s.authority(); err != nil {
 			return "", err
 		}
@@ -177,7 +184,7 @@ func randomText() string {
 // broker needs them.
 func (s *securing) createBroker(b *securedBroker, authority *certs.Authority, gossipKeys []byte) error {
 	files := []certs.File{{Path: bothFile, Content: s.bothSettings(b)}, {Path: closedFile, Content: s.closedSettings(b)}}
-	if b.plan.AddListener || b.plan.Certificates {
+	if b.needsCertificate() {
 		issued, err := s.certify(b, authority)
 		if err != nil {
 			return err
@@ -236,21 +243,29 @@ func (s *securing) bothSettings(b *securedBroker) []byte {
 		settings = append(settings, config.KeyListen, b.plan.Both.Listeners, config.KeyAdvertise, b.plan.Both.Advertised)
 	}
 	if b.plan.AddListener {
-		settings = append(settings,
-			addedListener+"ssl.keystore.location", s.installed(b, certificateFile)+","+s.installed(b, privateKeyFile),
-			addedListener+"sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256")
-		// Secrets such as ssl.keystore.password belong to another certificate, so the new listener must not inherit them.
-		for _, key := range b.secrets {
-			if strings.HasPrefix(key, "ssl.key") {
-				settings = append(settings, addedListener+key, "")
-			}
-		}
+		settings = append(settings, s.keyStoreSettings(b, addedListener)...)
+		settings = append(settings, addedListener+"sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256")
+	}
+	if b.plan.RegistryLogin { // by default, a listener with logins would close the registry
+		settings = append(settings, config.KeyRegistryLogin, "false")
 	}
 	if b.plan.Certificates {
 		settings = append(settings, s.linkSettings(b)...)
 		settings = append(settings, config.KeyClusterTLSOptional, "true")
 	}
 	return properties("Step 1: the broker also serves clients and brokers with encryption and logins.", settings...)
+}
+
+// keyStoreSettings returns the settings that give the new certificate to the listener whose keys have a prefix.
+func (s *securing) keyStoreSettings(b *securedBroker, prefix string) []string {
+	settings := []string{prefix + "ssl.keystore.location", s.installed(b, certificateFile) + "," + s.installed(b, privateKeyFile)}
+	// Secrets such as ssl.keystore.password belong to another certificate, so the listener must not inherit them.
+	for _, key := range b.secrets {
+		if strings.HasPrefix(key, "ssl.key") {
+			settings = append(settings, prefix+key, "")
+		}
+	}
+	return settings
 }
 
 // linkSettings returns the settings for TLS with other brokers.
@@ -274,6 +289,13 @@ func (s *securing) closedSettings(b *securedBroker) []byte {
 	}
 	if b.plan.GossipKey {
 		settings = append(settings, config.KeyClusterKeyFile, s.installed(b, gossipKeyFile))
+	}
+	if b.plan.RegistryLogin {
+		settings = append(settings, config.KeyRegistryLogin, "true")
+	}
+	if b.plan.RegistryTLS != "" {
+		settings = append(settings, config.KeyRegistryListen, "https://"+b.plan.RegistryTLS)
+		settings = append(settings, s.keyStoreSettings(b, registryListener)...)
 	}
 	if b.plan.Authorize {
 		settings = append(settings, config.KeyAuthorizer, config.StandardAuthorizer, config.KeySuperUsers, s.superUsers(b))

@@ -147,7 +147,7 @@ func TestOnlyOneBrokerVerifiesBackup(t *testing.T) {
 type oldConn struct{ net.Conn }
 
 func (c oldConn) Write(b []byte) (int, error) {
-	for kind := wire.KindBackupStatus; kind <= wire.KindChangeMirror; kind++ {
+	for kind := wire.KindBackupStatus; kind <= wire.KindSchemaRegistry; kind++ {
 		b = bytes.ReplaceAll(b, []byte{0xcc, byte(kind)}, []byte{0xcc, 254}) // msgpack's uint8
 	}
 	return c.Conn.Write(b)

@@ -61,6 +61,7 @@
 //	transaction_group.go     commits offsets in a transaction; after an abort, makes consumers return the same records again
 //
 //	fetch.go, offsets.go     single fetches and offset queries
+//	schema_registry.go       HTTP transport to the built-in schema registry
 //	admin*.go                topics, configurations, brokers, groups, share groups, transactions, users, ACLs, quotas,
 //	                         backups, mirrors, connected clients, actors, gossip keys, and explanations of problems
 //

@@ -64,6 +64,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/schema"
+	"github.com/troupe-mq/troupe/wire/web"
 )
 
 //go:embed assets
@@ -146,6 +147,14 @@ type Transactions interface {
 	WriteMarkers(ctx context.Context, q *wire.WriteMarkers) wire.WrittenMarkers
 }
 
+// Schemas is the built-in schema registry, as package wire/registry serves it.
+type Schemas interface {
+	// Enabled reports whether the cluster has the registry.
+	Enabled() bool
+	// Call answers a request of Confluent's API. It checks the permissions of the client.
+	Call(ctx context.Context, client rights.Client, q *wire.RegistryRequest) *wire.RegistryResponse
+}
+
 // Config has the settings of the console.
 type Config struct {
 	Version           string          // version of the broker, for the pages
@@ -172,6 +181,8 @@ type Config struct {
 
 	// Registry has the schemas with which the pages decode records. It may be nil.
 	Registry *schema.Registry
+	// Schemas is the built-in schema registry. It may be nil.
+	Schemas Schemas
 
 	// ChaosToken is a secret. Each request to end an actor must contain it. /chaos/kill is off without a token, or if Kill
 	// is nil.
@@ -213,7 +224,7 @@ type Console struct {
 	loopback bool // whether only this machine can reach the port
 	server   *http.Server
 	log      *slog.Logger
-	refusals wire.LogLimit // limits the log messages about refused logins
+	logins   web.Logins
 
 	searching   chan struct{} // one element for each running search by a field
 	downloading chan struct{} // one element for each running download
@@ -227,6 +238,7 @@ func New(source Source, metrics map[string]http.Handler, log *slog.Logger, confi
 		return nil, err
 	}
 	c := &Console{config: config, source: source, log: log, searching: make(chan struct{}, 1), downloading: make(chan struct{}, maxDownloads)}
+	c.logins = web.Logins{Listener: Listener, Log: log, Now: config.Now}
 	c.monitoringPaths = slices.AppendSeq([]string{healthPath, readyPath, inSyncPath}, maps.Keys(metrics))
 	c.server = newServer(c.routes(metrics), log, config)
 	return c, nil

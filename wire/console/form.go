@@ -10,6 +10,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/rights"
+	"github.com/troupe-mq/troupe/wire/web"
 )
 
 // This file has the code that several pages with forms or long lists use.
@@ -50,7 +51,7 @@ func (c *Console) client(r *http.Request, action *rights.Action) rights.Client {
 		return client.As(action)
 	}
 	return rights.Client{
-		View: c.source.View(), Caller: &wire.Caller{Principal: wire.Anonymous, Host: hostOf(r), Listener: Listener}, Action: action, Now: c.config.Now(),
+		View: c.source.View(), Caller: &wire.Caller{Principal: wire.Anonymous, Host: web.ClientHost(r), Listener: Listener}, Action: action, Now: c.config.Now(),
 		Log: c.config.Audit,
 	}
 }

@@ -42,17 +42,6 @@ func TestAllowedHostsApplyToPagesButNotToMetricsAndProbes(t *testing.T) {
 	}
 }
 
-func TestValidateHostRefusesWhatNoRequestCouldMatch(t *testing.T) {
-	for host, valid := range map[string]bool{
-		"console.example.com": true, "broker_1:9644": true, "[::1]": true, "10.0.0.1": true,
-		"*": false, "*.example.com": false, "https://console": false, "console/": false, "a b": false,
-	} {
-		if err := ValidateHost(host); (err == nil) != valid {
-			t.Errorf("ValidateHost(%q) = %v, want valid = %v", host, err, valid)
-		}
-	}
-}
-
 func TestOnlyAdminPortSaysWhyBrokerIsNotInSync(t *testing.T) {
 	behind := func(config *Config) {
 		config.InSync = func(context.Context) error { return errors.New("orders/3 is behind") }

@@ -3,16 +3,14 @@ package console
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
+	"github.com/troupe-mq/troupe/wire/web"
 )
 
 // Listener is the name of the admin server in the audit log. It is also part of the configuration keys that are only for the
@@ -60,7 +58,7 @@ func (c *Console) guard(action *rights.Action, next http.Handler) http.Handler {
 			return
 		}
 		client := rights.Client{
-			View: view, Caller: &wire.Caller{Principal: principal, Host: hostOf(r), Listener: Listener},
+			View: view, Caller: &wire.Caller{Principal: principal, Host: web.ClientHost(r), Listener: Listener},
 			Action: action, Now: c.config.Now(), Log: c.config.Audit,
 		}
 		if err := client.CheckCluster(); err != nil {
@@ -131,20 +129,7 @@ func (c *Console) checkPassword(r *http.Request, user, password string) (wire.Pr
 	if !c.takesPasswords(r) {
 		return "", errClearText
 	}
-	exchange, err := c.config.Logins.Start(sasl.Plain, hostOf(r))
-	if err != nil {
-		return "", fmt.Errorf("check a password: %w", err)
-	}
-	_, identity, err := exchange.Next(r.Context(), []byte("\x00"+user+"\x00"+password))
-	if errors.As(err, new(*sasl.Refusal)) {
-		if skipped, ok := c.refusals.Allow(hostOf(r), c.config.Now()); ok {
-			c.log.Warn("client failed to authenticate", "reason", sasl.Reason(err), "listener", Listener, "peer", r.RemoteAddr, "not_logged", skipped)
-		}
-	}
-	if err != nil {
-		return "", err
-	}
-	return identity.Principal, nil
+	return c.logins.Password(r, c.config.Logins, user, password)
 }
 
 // takesPasswords reports whether this server accepts a password in a request. It does so only if no program in the network
@@ -165,7 +150,7 @@ func (c *Console) refuseLogin(w http.ResponseWriter, r *http.Request, err error)
 	case errors.Is(err, errClearText):
 		writeText(w, http.StatusForbidden, err.Error())
 	default:
-		c.log.Warn("cannot authenticate a client of the admin server", "host", hostOf(r), "err", err)
+		c.log.Warn("cannot authenticate a client of the admin server", "host", web.ClientHost(r), "err", err)
 		writeText(w, http.StatusServiceUnavailable, "the broker cannot check who you are: its log has the cause")
 	}
 }
@@ -189,7 +174,7 @@ func (c *Console) refuse(w http.ResponseWriter, r *http.Request, client *rights.
 }
 
 func demandPassword(w http.ResponseWriter, why string) {
-	w.Header().Set("WWW-Authenticate", `Basic realm="Troupe", charset="UTF-8"`)
+	web.AskForPassword(w)
 	writeText(w, http.StatusUnauthorized, why)
 }
 
@@ -290,14 +275,6 @@ func localPath(to string) string {
 		return "/"
 	}
 	return to
-}
-
-func hostOf(r *http.Request) string {
-	address, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil {
-		return r.RemoteAddr
-	}
-	return wire.HostOf(net.TCPAddrFromAddrPort(address))
 }
 
 // userOf returns the name of the user who has logged in, or "".

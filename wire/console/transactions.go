@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/rights"
+	"github.com/troupe-mq/troupe/wire/web"
 )
 
 // transactionList has the open transactions that the visitor may see.
@@ -117,7 +118,7 @@ func (c *Console) abortByID(r *http.Request, id string) error {
 	}
 	reply, err = c.client(r, rights.InitProducerID).AskTransaction(r.Context(), &wire.InitProducerID{
 		TransactionalID: &id, TimeoutMillis: int32(described.Timeout.Milliseconds()), Producer: wire.NoProducer, Epoch: -1,
-		ClientID: "troupe-console", ClientHost: hostOf(r),
+		ClientID: "troupe-console", ClientHost: web.ClientHost(r),
 	}, ask)
 	if err == nil {
 		err = reply.Failure()

@@ -276,6 +276,8 @@ func guardedRequests(topic wire.TopicID) map[wire.Kind]guardedRequest {
 		wire.KindGossipKeys:         {&wire.Empty{}, "Describe cluster", nil},
 		wire.KindRotateGossipKey:    {&wire.RotateGossipKey{}, "Alter cluster", nil},
 
+		wire.KindSchemaRegistry: {&wire.RegistryRequest{}, "", nil}, // the registry checks the permissions
+
 		wire.KindEndHolds:        {&wire.Empty{}, "Alter cluster", nil},
 		wire.KindResumeDeletions: {&wire.Empty{}, "Alter cluster", nil},
 

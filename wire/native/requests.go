@@ -121,6 +121,8 @@ var requests = []request{
 	{wire.KindChangeMirror, "change_mirror", rights.ChangeMirror, asCall((*call).changeMirror)},
 	{wire.KindResumeDeletions, "resume_deletions", rights.ResumeDeletions, bareCall((*call).resumeDeletions)},
 	{wire.KindEndHolds, "end_holds", rights.EndHolds, bareCall((*call).endHolds)},
+
+	{wire.KindSchemaRegistry, "schema_registry", rights.Free, asCall((*call).schemaRegistry)}, // each call has its own action
 }
 
 // unknownRequest stands for all kinds without a row in requests.

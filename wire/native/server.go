@@ -39,6 +39,9 @@ type Config struct {
 	// number, no further request is read.
 	MaxCalls int
 
+	// SchemaRegistry answers a request to the schema registry, and checks its permissions. It may be nil.
+	SchemaRegistry func(context.Context, rights.Client, *wire.RegistryRequest) *wire.RegistryResponse
+
 	GreetingTimeout time.Duration // time from the start of a connection to its greeting
 	IdleTimeout     time.Duration // the connection is closed after this time without a request; pings count as requests
 	WriteTimeout    time.Duration // longest time for one write; then the connection is closed

@@ -175,6 +175,16 @@ var (
 	ChangeMirror    = &Action{Name: "ChangeMirror", Cluster: alter, Logged: always}
 )
 
+// The actions at the schema registry: see Client.CheckSubject. The operations on the cluster are for the settings of all subjects.
+var (
+	ReadSchemas      = &Action{Name: "ReadSchemas", Topic: describe, Cluster: describe}
+	RegisterSchema   = &Action{Name: "RegisterSchema", Topic: write, Logged: always}
+	DeleteSchemas    = &Action{Name: "DeleteSchemas", Topic: remove, Logged: always}
+	ConfigureSchemas = &Action{Name: "ConfigureSchemas", Topic: alterConfigs, Cluster: alterConfigs, Logged: always}
+	ImportSchemas    = &Action{Name: "ImportSchemas", Cluster: alter, Logged: always} // all subjects share the ids
+	OwnSchemas       = &Action{Name: "OwnSchemas", Cluster: alter, Logged: always}
+)
+
 // The actions for security.
 var (
 	DescribeACLs         = &Action{Name: "DescribeAcls", Cluster: describe}

@@ -17,7 +17,8 @@ ENV PATH=/usr/bin \
     TROUPE_DEFAULT_LOG_DIRS=/data \
     TROUPE_DEFAULT_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092 \
     TROUPE_DEFAULT_ADMIN_LISTENER=0.0.0.0:9644
-EXPOSE 9092 7946 7946/udp 9644
+# Port 8081 is for the schema registry, which TROUPE_SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081 turns on.
+EXPOSE 9092 7946 7946/udp 9644 8081
 
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["troupe", "broker", "--is-ready"]
 STOPSIGNAL SIGTERM

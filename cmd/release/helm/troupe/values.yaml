@@ -52,6 +52,11 @@ console:
   # except localhost, IP addresses and the names of the service.
   allowedHosts: []
 
+# The built-in schema registry. It has the certificate of tls, and the users of auth. It accepts passwords only with TLS, unless config
+# has schema.registry.login.cleartext.
+schemaRegistry:
+  enabled: false
+
 persistence:
   # Without persistence, a broker loses its records when its pod is deleted, and copies them from the other replicas. That needs
   # three brokers or more, and topics with three replicas.
@@ -73,6 +78,7 @@ service:
   ports:
     client: 9092
     admin: 9644
+    registry: 8081
   annotations: {}
 
 # Access for clients outside of Kubernetes. Each broker gets a service of its own.

@@ -104,6 +104,15 @@ The value "config" as JSON, with three dictionaries of texts:
 {{- if and (.Values.tls).existingSecret (ne (toString (.Values.console).tls) "false") }}https://{{ end }}0.0.0.0:9644
 {{- end -}}
 
+{{- /* The address of the schema registry, or nothing. */ -}}
+{{- define "troupe.registry" -}}
+{{- with include "troupe.given" (list . "schema.registry.listen") -}}
+  {{- lower . -}}
+{{- else -}}
+  {{- if (.Values.schemaRegistry).enabled }}{{ if (.Values.tls).existingSecret }}https://{{ end }}0.0.0.0:8081{{ end -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* The ports of a pod as JSON. They follow the user's settings, so that services and probes reach the broker. */ -}}
 {{- define "troupe.ports" -}}
 {{- $ports := dict -}}
@@ -111,6 +120,7 @@ The value "config" as JSON, with three dictionaries of texts:
   {{- $given := include "troupe.given" (list $ $name (print $name ".listener")) -}}
   {{- $_ := set $ports $name (regexFind `:\d+/*$` $given | trimAll ":/" | default $default) -}}
 {{- end -}}
+{{- $_ := set $ports "registry" (include "troupe.registry" . | regexFind `:\d+/*$` | trimAll ":/") -}}
 {{- $controllers := include "troupe.given" (list . "controller.listener.names") | upper | nospace | splitList "," -}}
 {{- $listeners := include "troupe.given" (list . "listen" "listeners") -}}
 {{- $advertised := include "troupe.given" (list . "advertise" "advertised.listeners") -}}
@@ -180,6 +190,14 @@ The value "config" as JSON, with three dictionaries of texts:
   {{- $name := include "troupe.fullname" $ -}}
   {{- $inNamespace := printf "%s.%s" $name $.Release.Namespace -}}
   {{- $_ := set $defaults "admin.allowed.hosts" (printf "%s,%s,%s,%s.svc,%s" (join "," .) $name $inNamespace $inNamespace (include "troupe.service" $)) -}}
+{{- end -}}
+{{- if (.Values.schemaRegistry).enabled -}}
+  {{- $address := include "troupe.registry" . -}}
+  {{- $_ := set $defaults "schema.registry.listen" $address -}}
+  {{- $decided := include "troupe.given" (list . "schema.registry.login" "schema.registry.login.cleartext") -}}
+  {{- if and (.Values.auth).existingSecret (not (hasPrefix "https://" $address)) (not $decided) -}}
+    {{- fail "schemaRegistry with auth needs tls.existingSecret, or schema.registry.login.cleartext=true in config" -}}
+  {{- end -}}
 {{- end -}}
 {{- if (.Values.metrics).login -}}
   {{- $_ := set $defaults "admin.monitoring.login" "true" -}}

@@ -14,6 +14,9 @@ spec:
   ports:
     - {name: kafka, port: {{ .Values.service.ports.client }}, targetPort: kafka}
     - {name: admin, port: {{ .Values.service.ports.admin }}, targetPort: admin}
+    {{- if $ports.registry }}
+    - {name: registry, port: {{ .Values.service.ports.registry | default 8081 }}, targetPort: registry}
+    {{- end }}
 ---
 # This service gives each broker a name. The names exist before the pods are ready: starting brokers find each other by them, and a broker
 # that still catches up already leads partitions.

@@ -115,6 +115,9 @@ spec:
             - {name: gossip, containerPort: {{ $ports.cluster }}, protocol: UDP}
             - {name: admin, containerPort: {{ $ports.admin }}}
             - {name: probe, containerPort: {{ $ports.probe }}}
+            {{- with $ports.registry }}
+            - {name: registry, containerPort: {{ . }}}
+            {{- end }}
           # A broker that waits for the others is alive, but not ready.
           livenessProbe:
             httpGet: {path: /healthz, port: probe}
