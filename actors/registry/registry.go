@@ -10,10 +10,11 @@
 // The leader decides on a catalog that has the whole log, and appends in the leader epoch in which it has read the log. Schemas are parsed on
 // the goroutines of the requests, and never in an actor.
 //
-//	registry.go  reads
-//	reader.go    keeps the catalog current
-//	change.go    changes
-//	owner.go     taking _schemas over, and giving it back
+//	registry.go    reads
+//	reader.go      keeps the catalog current
+//	change.go      changes
+//	owner.go       taking _schemas over, and giving it back
+//	validation.go  the checks of produced records
 package registry
 
 import (
@@ -44,9 +45,10 @@ type Config struct {
 type Registry struct {
 	Config
 
-	reader    *reader
-	examining *semaphore.Weighted // limits the cores that parse schemas
-	writing   *semaphore.Weighted // held from the decision about a change until its append has an outcome
+	reader     *reader
+	validation validation
+	examining  *semaphore.Weighted // limits the cores that parse schemas
+	writing    *semaphore.Weighted // held from the decision about a change until its append has an outcome
 }
 
 const (
@@ -58,7 +60,7 @@ const (
 // New returns a registry, which reads nothing until its first use.
 func New(cfg Config) *Registry {
 	r := &Registry{Config: cfg, examining: semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/4))), writing: semaphore.NewWeighted(1)}
-	r.reader = newReader(cfg)
+	r.reader, r.validation.registry = newReader(cfg), r
 	cfg.Sys.Forwards.Handle(wire.KindReadSchemas, system.Answering(func(_ context.Context, q *wire.ReadSchemas) (wire.Message, error) {
 		return r.reader.readHere(q)
 	}))

@@ -329,10 +329,12 @@ func (n *Node) serveClients(context.Context) error {
 	n.removeOutdatedStores()
 	backend := clientBackend{n.broker, n}
 	kafkaConfig.Audit, kafkaConfig.Connections, kafkaConfig.Activity = n.auditLog(), &n.connections, &n.activity
+	kafkaConfig.Validation = n.broker.Registry().Validation()
 	n.kafka = kafka.New(kafkaConfig, backend, n.log, kafka.NewMetrics(n.registry), n.opts.Now)
 	nativeConfig := native.DefaultConfig()
 	nativeConfig.Memory, nativeConfig.Usage, nativeConfig.Audit = n.memory, n.usage, kafkaConfig.Audit
 	nativeConfig.Connections, nativeConfig.Activity, nativeConfig.SchemaRegistry = &n.connections, &n.activity, n.schemas.handler.Call
+	nativeConfig.Validation = kafkaConfig.Validation
 	n.native = native.New(nativeConfig, backend, n.broker.Forwarder(), n.log, nativeMetrics(n.registry), n.opts.Now)
 	if wanted := int(n.cfg.Number(settings.KeyMaxConnections)); n.files.clients < wanted {
 		n.log.Info("fewer connections than max.connections are accepted, to keep files and memory for the broker",

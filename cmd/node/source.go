@@ -7,6 +7,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/console"
+	"github.com/troupe-mq/troupe/wire/record"
 )
 
 // source implements console.Source: it gives the console access to the broker.
@@ -50,6 +51,8 @@ type topics struct {
 }
 
 func (t topics) Produce(p *wire.Produce) { t.leaders.Produce(p) }
+
+func (t topics) Validation() record.Registry { return t.Registry().Validation() }
 
 func (t topics) Browse(ctx context.Context, q *wire.Browse) []wire.BrowsedPartition {
 	return t.leaders.Browse(ctx, q)

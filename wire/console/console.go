@@ -61,6 +61,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/record"
 	"github.com/troupe-mq/troupe/wire/rights"
 	"github.com/troupe-mq/troupe/wire/sasl"
 	"github.com/troupe-mq/troupe/wire/schema"
@@ -134,6 +135,7 @@ type Topics interface {
 	Browse(ctx context.Context, q *wire.Browse) []wire.BrowsedPartition
 	ListOffsetsElsewhere(ctx context.Context, queries []wire.ListOffsets) []wire.ListedOffset
 	Produce(p *wire.Produce)
+	Validation() record.Registry
 	AlterConfigs(ctx context.Context, changes []wire.AlterConfigs, validateOnly bool) []error
 	AlterReassignments(ctx context.Context, req wire.AlterReassignments) ([]wire.PartitionOutcome, error)
 }

@@ -82,7 +82,7 @@ func statusOf(err error) int {
 	case wire.UnknownTopicOrPartition, wire.UnknownTopicID, wire.GroupIDNotFound, wire.TransactionalIDNotFound:
 		return http.StatusNotFound
 	case wire.RequestTimedOut, wire.NotLeaderOrFollower, wire.LeaderNotAvailable, wire.NotController, wire.ThrottlingQuotaExceeded,
-		wire.CoordinatorNotAvailable, wire.CoordinatorLoadInProgress, wire.NotCoordinator:
+		wire.CoordinatorNotAvailable, wire.CoordinatorLoadInProgress, wire.NotCoordinator, wire.NotEnoughReplicas:
 		return http.StatusServiceUnavailable
 	default:
 		return http.StatusBadRequest

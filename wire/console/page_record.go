@@ -232,7 +232,8 @@ func (c *Console) produce(r *http.Request, partition int32, rec *record.Record) 
 	now := c.config.Now()
 	var b record.Builder
 	b.Append(now.UnixMilli(), rec.Key, rec.Value, rec.Headers)
-	checked, err := record.Check(b.Finish(wire.NoProducer, -1, -1), topic.Limits, now.UnixMilli())
+	schemas := record.SchemaCheck{Registry: topics.Validation()}
+	checked, err := new(record.Checker).CheckProduced(&schemas, b.Finish(wire.NoProducer, -1, -1), &topic, partition, now.UnixMilli())
 	if err != nil {
 		return 0, 0, err
 	}

@@ -215,6 +215,18 @@ func TestRecordsPageSaysWhichPartitionsAreOffline(t *testing.T) {
 	}
 }
 
+func TestFormObeysSchemaValidation(t *testing.T) {
+	broker := withRecords()
+	broker.view.(*fakeView).topics[1].Limits.ValueSchema = true
+	address, b := "http://"+serve(t, broker)+"/topics/orders/records", newBrowser(t)
+	for value, want := range map[string]string{"text": "has no schema id", "\x00\x00\x00\x00\x01": "cannot check the ids now"} {
+		status, _, body := b.do(http.MethodPost, address, url.Values{"value": {value}})
+		if status < 400 || len(broker.stored.changes) != 0 || !strings.Contains(body, want) {
+			t.Errorf("POST of the value %q = %d and records %v, want a refusal with %q", value, status, broker.stored.changes, want)
+		}
+	}
+}
+
 func TestFormSendsRecords(t *testing.T) {
 	broker := withRecords()
 	address, b := "http://"+serve(t, broker), newBrowser(t)

@@ -92,6 +92,13 @@ func (f *fakeTopics) Produce(p *wire.Produce) {
 	p.Done.ProduceDone(p.Slot, wire.ProduceReply{Err: f.err, BaseOffset: 7})
 }
 
+func (f *fakeTopics) Validation() record.Registry { return absentRegistry{} }
+
+type absentRegistry struct{}
+
+func (absentRegistry) Known() record.Subjects            { return nil }
+func (absentRegistry) Current() (record.Subjects, error) { return nil, wire.LeaderNotAvailable }
+
 func (f *fakeTopics) CreateTopics(_ context.Context, topics []wire.NewTopic, _ bool) []wire.CreatedTopic {
 	f.changes = append(f.changes, topics[0])
 	return []wire.CreatedTopic{{Name: topics[0].Name, Err: f.err}}

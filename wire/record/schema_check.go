@@ -41,8 +41,11 @@ const (
 	maxPostponed   = 10_000 // sequencers of one connection
 )
 
-// All clients retry after REQUEST_TIMED_OUT.
-var errEarlierPostponed = wire.Errorf(wire.RequestTimedOut, "an earlier batch of the producer waits for the schema registry: send both again")
+// postponedCode tells all clients that the batch was not written, and that they should retry. After REQUEST_TIMED_OUT, franz-go would pause
+// its other partitions too.
+const postponedCode = wire.NotEnoughReplicas
+
+var errEarlierPostponed = wire.Errorf(postponedCode, "an earlier batch of the producer waits for the schema registry: send both again")
 
 // CheckProduced is like Check, and also checks the schema ids if the topic asks for it. It is for the batches of clients: those of
 // the brokers themselves, such as dead letters, need no schema.
@@ -74,7 +77,7 @@ func (c *Checker) CheckProduced(s *SchemaCheck, batches []byte, topic *wire.Topi
 	if h.HasProducer() {
 		s.postpone(from, postponement{h.BaseSequence, nowMillis + postponeMillis})
 	}
-	return Checked{}, wire.Errorf(wire.RequestTimedOut, "the schema registry cannot check the ids now, so the batch was not written: %v", c.currentErr)
+	return Checked{}, wire.Errorf(postponedCode, "the schema registry cannot check the ids now, so the batch was not written: %v", c.currentErr)
 }
 
 // checkIDs checks a batch with its schema ids. The result "missed" says whether newer subjects could change the outcome.

@@ -143,10 +143,10 @@ func TestBatchDoesNotOvertakePostponedBatchOfItsProducer(t *testing.T) {
 			t.Errorf("%s: error = %v, want %v", what, err, want)
 		}
 	}
-	send("first batch without a registry", 7, 0, 0, now, wire.RequestTimedOut)
-	send("batch that is never repeated", 9, 0, 0, now, wire.RequestTimedOut)
+	send("first batch without a registry", 7, 0, 0, now, wire.NotEnoughReplicas)
+	send("batch that is never repeated", 9, 0, 0, now, wire.NotEnoughReplicas)
 	registry.known = subjectList{"t-value 1"}
-	send("second batch", 7, 1, 0, now, wire.RequestTimedOut)
+	send("second batch", 7, 1, 0, now, wire.NotEnoughReplicas)
 	send("another partition", 7, 1, 1, now, wire.None)
 	send("another producer", 8, 1, 0, now, wire.None)
 	send("first batch again", 7, 0, 0, now, wire.None)
