@@ -75,7 +75,8 @@ func (c *Catalog) admit(q *wire.ChangeSchemas, e *Examiner) (none wire.SchemaTex
 		return none, err
 	}
 	if q.Normalize || config.normalizes() {
-		return offered.normalized, nil
+		_, err := e.examine(c, offered.normalized, true) // qualified names can make it too large
+		return offered.normalized, err
 	}
 	return offered.printed, nil
 }

@@ -120,8 +120,8 @@ func sizeOf(files []File) (size int) {
 func (d *Definition) Text() string { return d.form.text() }
 
 // Normalized is like Text, but also sorts what has no order and qualifies names. Schemas with the same meaning have
-// the same result, which can exceed MaxBytes. Protobuf gets the message indexes of its text form. They differ from
-// those of a descriptor only for nested messages that follow a map.
+// the same result, which can exceed MaxBytes. Message indexes are part of the meaning. So a text differs from protoc's
+// descriptor of it if a nested message follows a map.
 func (d *Definition) Normalized() string { return d.form.normalized() }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and the Text of any other schema.

@@ -122,7 +122,7 @@ func (p *protoPrinter) declarations(scope protoScope, fields []protoreflect.Fiel
 		}
 	}
 	p.section()
-	spelledOut := p.spelledOut(scope)
+	spelledOut := spelledOutBelow(scope)
 	for i, message := range listed(scope.Messages()) {
 		switch group := groups[message]; {
 		case group == nil && (!message.IsMapEntry() || i < spelledOut):
@@ -149,11 +149,11 @@ func (p *protoPrinter) declarations(scope protoScope, fields []protoreflect.Fiel
 	}
 }
 
-// spelledOut returns the index below which the entries of maps are printed as messages. Message indexes count only the
+// spelledOutBelow returns the index below which the entries of maps are printed as messages. Message indexes count only the
 // messages in a text, so map<K, V> would change the index of each message that follows its entry in a descriptor.
-func (p *protoPrinter) spelledOut(scope protoScope) int {
+func spelledOutBelow(scope protoScope) int {
 	for i, message := range slices.Backward(listed(scope.Messages())) {
-		if !p.normalize && !message.IsMapEntry() {
+		if !message.IsMapEntry() {
 			return i
 		}
 	}
@@ -167,7 +167,7 @@ func (p *protoPrinter) messageBody(message protoreflect.MessageDescriptor) {
 	}
 	p.reserved(reserved, int32(protowire.MaxValidNumber), message.ReservedNames())
 	p.optionLines(message)
-	fields, spelledOut := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number), p.spelledOut(message)
+	fields, spelledOut := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number), spelledOutBelow(message)
 	for _, field := range fields {
 		if declaredOneof(field) == nil && !isGroup(field) {
 			p.field(field, field.IsMap() && field.Message().Index() >= spelledOut)

@@ -81,8 +81,8 @@ func TestMessageIndexesSurviveThePrint(t *testing.T) {
 			field { name: "key" number: 1 label: LABEL_OPTIONAL type: TYPE_BOOL }
 			field { name: "value" number: 2 label: LABEL_OPTIONAL type: TYPE_BOOL } }
 		nested_type { name: "B" } }`))
-	if text.Normalized() != descriptor.Normalized() {
-		t.Errorf("normalized descriptor = %s, want %s", descriptor.Normalized(), text.Normalized())
+	if got := mustParse(t, Protobuf, descriptor.Normalized()).RecordName([]int32{0, 1}); got != "p.A.B" || text.Normalized() == descriptor.Normalized() {
+		t.Errorf("normalized descriptor = %s, want it to keep its indexes, which are not those of the text", descriptor.Normalized())
 	}
 	for _, c := range []struct {
 		d       *Definition
