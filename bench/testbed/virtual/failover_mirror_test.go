@@ -58,6 +58,7 @@ func (p *pair) promote(action wire.MirrorAction, topics ...string) {
 		}
 		return nil
 	})
+	p.standby.operateRegistry("take-over")
 }
 
 // awaitCopy follows the advice of the status until that shows neither lag nor problems. The standby must then equal the primary.
@@ -77,7 +78,7 @@ func (p *pair) awaitCopy() {
 }
 
 func caughtUp(m *client.MirrorStatus, source map[history.Place]span) error {
-	if len(m.Problems) > 0 || len(m.Mirrored) < len(siteTopics) {
+	if len(m.Problems) > 0 || len(m.Mirrored) <= len(siteTopics) {
 		return fmt.Errorf("%d topics are mirrored, with the problems %q", len(m.Mirrored), m.Problems)
 	}
 	for _, t := range m.Mirrored {

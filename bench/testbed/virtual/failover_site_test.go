@@ -38,14 +38,18 @@ type ledger struct {
 	saved        map[position]bool       // saved by the operator, before the restart of a mirrored partition
 	committed    map[history.Place]int64 // by consumerGroup
 	consumed     records                 // by consumerGroup, also before a failover has set it back
+	schemas      schemas
 }
 
 func newLedger() ledger {
-	return ledger{records{}, map[record]time.Time{}, map[record]bool{}, map[position]bool{}, map[history.Place]int64{}, records{}}
+	return ledger{records{}, map[record]time.Time{}, map[record]bool{}, map[position]bool{}, map[history.Place]int64{}, records{}, schemas{}}
 }
 
 func (l ledger) clone() ledger {
-	return ledger{maps.Clone(l.acknowledged), maps.Clone(l.written), maps.Clone(l.trimmed), maps.Clone(l.saved), maps.Clone(l.committed), maps.Clone(l.consumed)}
+	return ledger{
+		maps.Clone(l.acknowledged), maps.Clone(l.written), maps.Clone(l.trimmed), maps.Clone(l.saved), maps.Clone(l.committed), maps.Clone(l.consumed),
+		maps.Clone(l.schemas),
+	}
 }
 
 // superseded selects the records that compaction may remove at any time.
@@ -89,12 +93,13 @@ func (s *site) readAll() records { return s.read(s.members, siteTopics...) }
 func (s *site) logs() map[history.Place]span {
 	c := s.load.newClient()
 	defer c.Close()
-	return s.spans(c, siteTopics...)
+	return s.spans(c, append([]topic{{name: wire.SchemasTopic, partitions: 1}}, siteTopics...)...)
 }
 
 func (s *site) check(when string) {
 	s.T.Helper()
 	s.expect(fmt.Sprint(s, " ", when), s.compare(s.readAll()))
+	s.expect(fmt.Sprint("the schemas of ", s, " ", when), s.compareSchemas(s.members, s.schemas))
 }
 
 func (s *site) turnOff() (turnOn func()) {
@@ -129,6 +134,7 @@ func (s *site) work() {
 	for range s.rng.IntN(3) {
 		s.beginTransaction("quick")(!s.oneIn(3))
 	}
+	maps.Copy(s.schemas, s.addSchemas(s.members))
 	logs := s.spans(c, siteTopics...)
 	s.consume(logs)
 	if s.oneIn(2) {

@@ -22,6 +22,7 @@ import (
 //   - Before a record that only one cluster has is deleted there, the status names its offset.
 //   - A partition that is equal in both clusters continues at its end.
 //   - A group repeats records at worst.
+//   - A cluster has each schema that it has acknowledged or copied, and no id means two schemas.
 func TestRandomFailoversLoseNothingSilently(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -43,11 +44,12 @@ type pair struct {
 	*virtual.World
 
 	rng              *rand.Rand
+	book             *schemaBook
 	primary, standby *site
 }
 
 func foundPair(w *virtual.World, seed uint64) *pair {
-	p := &pair{World: w, rng: rand.New(rand.NewPCG(0, seed))}
+	p := &pair{World: w, rng: rand.New(rand.NewPCG(0, seed)), book: &schemaBook{entries: schemas{}}}
 	p.primary, p.standby = p.foundSite(), p.foundSite()
 	for _, t := range siteTopics {
 		p.primary.createTopic(t)
@@ -61,9 +63,10 @@ func foundPair(w *virtual.World, seed uint64) *pair {
 func (p *pair) foundSite() *site {
 	f := plain(pick(p.rng, 1, 1, 3))
 	f.Backups, f.SyncDelay = true, pick(p.rng, time.Millisecond, 30*time.Millisecond)
-	f.JournalBlocks = 8
+	f.JournalBlocks, f.Registry = 8, true
 	s := &site{newScenario(p.World, f, p.rng), newLedger()}
 	s.found()
+	s.load.book = p.book
 	return s
 }
 
@@ -157,6 +160,7 @@ func (p *pair) force() {
 	p.promote(wire.MirrorForce)
 	copied, logs, got := p.standby.ledger, p.standby.logs(), p.standby.readAll()
 	p.standby.ledger = p.primary.clone()
+	p.standby.schemas = copied.schemas
 	maps.DeleteFunc(p.standby.acknowledged, func(at position, r record) bool {
 		missing := at.offset >= logs[at.Place].end || at.Topic == accountsTopic && got[at] != r // the commit may be missing
 		return missing && copied.acknowledged[at] != r
@@ -190,6 +194,7 @@ func (p *pair) restore() {
 	p.stumble()
 	finish()
 	p.primary.pause(siteRetention)
+	p.primary.operateRegistry("take-over") // needed for the backup of a standby
 	p.primary.ledger = saved
 	p.primary.check("after a restore")
 	p.primary.expect("old records after a restore", p.primary.readAll().contain(content.without(saved.superseded())))

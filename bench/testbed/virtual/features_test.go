@@ -30,6 +30,7 @@ type features struct {
 	Transactions, Groups, Shares   bool
 	Compaction, Retention, Tiering bool
 	Backups, Standby, Balancing    bool
+	Registry                       bool
 	NewProtocols                   bool // KIP-848 for groups, and KIP-890 for transactions
 }
 
@@ -41,6 +42,7 @@ func chooseFeatures(seed uint64) features {
 		Latency: time.Duration(pick(rng, 1, 1, 5, 20)) * time.Millisecond, SyncDelay: time.Duration(pick(rng, 1, 5, 30)) * time.Millisecond,
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
 		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(), JournalBlocks: pick(rng, 4, 8, 16, 64),
+		Registry: on(),
 	}
 	if len(f.topics()) < 3 {
 		f.Disks = 1 // only a disk with several logs gets a journal
@@ -170,10 +172,27 @@ func (f features) lastingTopics() []topic {
 	return slices.DeleteFunc(f.topics(), func(t topic) bool { return t.name == recentTopic })
 }
 
+// foundOther starts a cluster that gets a copy of the scenario's.
+func (s *scenario) foundOther(c *virtual.Cluster) {
+	for _, b := range c.Brokers {
+		s.equip(b)
+	}
+	c.Found()
+}
+
+func (s *scenario) equip(b *virtual.Broker) {
+	if s.Registry {
+		b.Config.Static["schema.registry.listen"] = b.Host + ":" + registryPort
+	}
+}
+
 func (s *scenario) startStandby() {
 	s.standby = s.NewCluster(1, features{}.settings())
-	s.standby.Found()
+	s.foundOther(s.standby)
 	mirror := wire.MirrorConfig{Name: "standby", Source: virtual.Addresses(s.members), Topics: namesOf(s.lastingTopics())}
+	if s.Registry {
+		mirror.Topics = append(mirror.Topics, wire.SchemasTopic)
+	}
 	s.Must("create the mirror", func(ctx context.Context) error {
 		_, err := s.Connect(s.standby.Brokers...).CreateMirror(ctx, client.NewMirror{MirrorConfig: mirror})
 		return err

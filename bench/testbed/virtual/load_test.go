@@ -24,6 +24,7 @@ type load struct {
 	features
 
 	began    time.Time
+	book     *schemaBook
 	progress progress
 	file     bytes.Buffer // of the recorder
 	recorder *history.Recorder
@@ -61,7 +62,7 @@ func newLoad(w *virtual.World, f features, brokers []*virtual.Broker) *load {
 	l := &load{
 		World: w, features: f, began: time.Now(), addresses: virtual.Addresses(brokers),
 		consumed: map[string]records{}, committed: map[history.Place]int64{}, shareStart: map[history.Place]int64{},
-		erased: map[string]time.Duration{},
+		erased: map[string]time.Duration{}, book: &schemaBook{entries: schemas{}},
 	}
 	l.recorder = history.NewRecorder(&l.file, history.NewHeader(0, 0))
 	l.judged.Recorder = l.recorder
@@ -93,6 +94,9 @@ func (l *load) start() {
 	}
 	if l.Compaction {
 		l.startEraser()
+	}
+	if l.Registry {
+		l.startRegistrars()
 	}
 	if l.Backups {
 		l.startBackups()

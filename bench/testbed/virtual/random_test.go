@@ -147,6 +147,7 @@ func (s *scenario) join() {
 	b := s.Add()
 	b.Config.Data, b.SyncDelay = []string{virtual.Data, "/disk2"}[:s.Disks], s.SyncDelay
 	s.countFrames(b)
+	s.equip(b)
 	s.start(b)
 	s.Await("a new broker serves clients", b.Ready)
 	b.ID = int32(b.Node().Ready().BrokerID)

@@ -35,6 +35,9 @@ func (s *scenario) checkSafety() {
 	if s.Transactions {
 		s.awaitTransactions()
 	}
+	if s.Registry {
+		s.expect("the schemas", s.compareSchemas(s.members, s.load.book.before(time.Now())))
+	}
 	final := s.read(s.members, s.lastingTopics()...)
 	s.recordFinalReading(final)
 	func() {
@@ -249,6 +252,11 @@ func (s *scenario) checkStandby(final records) {
 		}
 		return err
 	})
+	if s.Registry {
+		s.Await("safety: the standby serves all schemas", func(context.Context) error {
+			return s.compareSchemas(s.standby.Brokers, s.load.book.before(time.Now()))
+		})
+	}
 	s.checkErased("the standby", got, s.load.now())
 	if s.Groups {
 		s.Await("safety: the standby gets the offsets", func(context.Context) error {

@@ -233,7 +233,7 @@ func (s *scenario) restoreTopic() (finish func()) {
 // restoreCluster restores a backup in a new cluster, after the loss of the old one.
 func (s *scenario) restoreCluster(from backup) {
 	fresh := s.NewCluster(3, s.settings())
-	fresh.Found()
+	s.foundOther(fresh)
 	admin := s.Connect(fresh.Brokers...)
 	s.beginRestore(admin, client.NewRestore{URL: backupURL, Backup: from.id})()
 	got := s.read(fresh.Brokers, s.lastingTopics()...)
@@ -243,5 +243,9 @@ func (s *scenario) restoreCluster(from backup) {
 	}
 	if s.Transactions {
 		s.checkProcessedOrders(admin, got)
+	}
+	if s.Registry {
+		s.addSchemas(fresh.Brokers)
+		s.expect("the restored schemas", s.compareSchemas(fresh.Brokers, s.load.book.before(s.load.began.Add(from.ordered))))
 	}
 }
