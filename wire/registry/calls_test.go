@@ -108,6 +108,9 @@ func TestCallsAnswerInConfluentsForm(t *testing.T) {
 			POST /subjects/n/versions {"schema":"\"int\""} => {"version":1,"id":1,"guid":"ef524ea1-b91e-7317-3d93-8ade36c1db32"}
 			GET /schemas/guids/ef524ea1-b91e-7317-3d93-8ade36c1db32 => {"guid":"ef524ea1-b91e-7317-3d93-8ade36c1db32","schemaType":"AVRO","schema":"\"int\""}
 			GET /schemas/guids/ef524ea1-b91e-7317-3d93-8ade36c1db32/ids => [{"context":".","id":1}]`)
+		for agent, next := range map[string]string{"python-httpx2/2.0": "guid", "franz-go": "guid", "troupe": "guid", "Java/1.8.0": "schema"} {
+			v.with("User-Agent", agent).play(`GET /subjects/n/versions/latest => {"subject":"n","version":1,"id":1,"` + next)
+		}
 	})
 }
 

@@ -114,10 +114,21 @@ func (p *port) serve(r *http.Request) ([]byte, error) {
 	if body.Len() > maxBodyBytes {
 		_, _ = io.CopyN(io.Discard, r.Body, 16*maxBodyBytes) // many clients read the refusal only after they have sent all
 	}
-	allFields := strings.EqualFold(r.Header.Get("Confluent-Accept-Unknown-Properties"), "true")
+	allFields := acceptsAllFields(r)
 	answer, err := p.handler.serve(r.Context(), client, &wire.RegistryRequest{Method: r.Method, Target: r.URL.RequestURI(), Body: body.Bytes()}, allFields)
 	if err != nil && refusalOf(err).Code == forbidden && client.Caller.Principal == wire.Anonymous {
 		return nil, p.demandLogin(r)
 	}
 	return answer, err
+}
+
+// acceptsAllFields reports whether a client ignores fields that it does not know. Some clients need the field guid, but do not
+// ask for it: Confluent's Python client sends its header only with a body.
+func acceptsAllFields(r *http.Request) bool {
+	for _, agent := range []string{"python-", "franz-go", "troupe"} {
+		if strings.HasPrefix(r.UserAgent(), agent) {
+			return true
+		}
+	}
+	return strings.EqualFold(r.Header.Get("Confluent-Accept-Unknown-Properties"), "true")
 }
