@@ -149,7 +149,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/catalog", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

@@ -26,7 +26,7 @@ type runningBroker struct {
 	line   string
 }
 
-var readyLine = regexp.MustCompile(`^ready kafka=127\.0\.0\.1:\d+ cluster=127\.0\.0\.1:\d+ admin=(127\.0\.0\.1:\d+|off) data=\S+ cluster_id=[A-Za-z0-9_-]{22} broker_id=\d+( listeners=\S+)?\n$`)
+var readyLine = regexp.MustCompile(`^ready kafka=127\.0\.0\.1:\d+ cluster=127\.0\.0\.1:\d+ admin=(127\.0\.0\.1:\d+|off) data=\S+ cluster_id=[A-Za-z0-9_-]{22} broker_id=\d+( registry=\S+)?( listeners=\S+)?\n$`)
 
 // startBroker starts a broker on free ports and waits for its ready line.
 func startBroker(t *testing.T, dir string, args ...string) *runningBroker {

@@ -114,6 +114,7 @@ func newConsume(std streams) *cobra.Command {
 			return err
 		}
 		defer func() { _ = c.Close() }() // the command has ended, so an error does not matter
+		flags.schemas.cluster.use(c)
 		run := &consumption{
 			client: c, topic: args[0], from: from, until: until, output: output, readUncommitted: flags.readUncommitted,
 			limit: flags.maxMessages, exitAtEnd: flags.exitAtEnd, hintAtStart: flags.start == (startFlags{}) && flags.group == "" && !flags.exitAtEnd,

@@ -9,6 +9,7 @@
 //	reassign_plan.go                the plan of topic reassign
 //	produce*.go, line_reader.go     troupe produce
 //	consume*.go                     troupe consume
+//	schema*.go                      troupe schema; schema_flags.go has the flags of produce and consume for schemas
 //	group*.go, share_group*.go      troupe group and troupe share-group; group_kind.go has their common code
 //	transaction*.go                 troupe transaction; transaction_waiting.go shows which groups wait for a transaction
 //	client.go                       troupe client
@@ -31,7 +32,7 @@
 //	confirm.go                      confirmations
 //
 // Results go to stdout, everything else to stderr. Each error is one line, which also says what to do next. The exit codes are 0 for
-// success, 1 for a failure, 2 for a wrong command line, and 3 for a chaos run with an unknown verdict. Start reading at run.
+// success, 1 for a failure, 2 for a wrong command line, and 3 for a chaos run or a schema check without a verdict. Start reading at run.
 package main
 
 import (
@@ -197,7 +198,7 @@ It is one program: the broker, and the tools to use it from a shell.`,
 	version := newVersion()
 	root.AddCommand(
 		withHangups(newBroker(os.Environ())), newCluster(std), newBackup(std), newMirror(std),
-		newTopic(std), newProduce(std), newConsume(std),
+		newTopic(std), newProduce(std), newConsume(std), newSchema(std),
 		newGroup(std), newShareGroup(std), newTransaction(std), newClient(),
 		newUser(std), newACL(std), newQuota(),
 		newTop(std), newExplain(), newDoctor(std), newActors(), newLog(), newChaos(std),

@@ -48,6 +48,7 @@ It chooses the partitions by key, unless --keep-partitions is given. Only the fi
 With --schema-registry, produce encodes each value from JSON to Avro, Protobuf or JSON Schema. It uses the latest
 schema of the subject TOPIC-value, unless a flag or an exported line names another. Keys are encoded only if a flag
 or the line names their schema. With --value-schema, a record has no schema id unless --value-schema-id gives one.
+Without --schema-registry, --value-subject and --key-subject imply --schema-registry builtin.
 ` + registryHelp + `
 
 At the end produce writes to stderr how many records were acknowledged. If a record is not acknowledged, produce
@@ -97,6 +98,7 @@ func (f *produceFlags) run(cmd *cobra.Command, std streams, topic string) error 
 		return err
 	}
 	defer func() { _ = c.Close() }() // the command has ended, so an error does not matter
+	f.schemas.cluster.use(c)
 	if err := checkPartition(cmd.Context(), c, topic, f.partition); err != nil && !errors.Is(err, wire.UnknownTopicOrPartition) {
 		return explain(err, "")
 	}

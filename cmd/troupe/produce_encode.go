@@ -54,13 +54,13 @@ func (f *produceFlags) encoder(cmd *cobra.Command) (*recordEncoder, error) {
 		case p.subject != "" && (local || p.id != 0):
 			return nil, usagef("--%[1]s-subject excludes --%[1]s-schema and --%[1]s-schema-id", p.name)
 		case p.always && !local && schemas.Registry == nil:
-			return nil, usagef("the schema of the %ss is missing: give --schema-registry URL", p.name)
+			return nil, usagef("the schema of the %ss is missing: give --schema-registry URL or builtin", p.name)
 		case local && p.id == 0 && (p.inHeader || schemas.Registry != nil):
 			return nil, usagef("a file has no id, and produce registers no schemas: give --%[1]s-schema-id, or leave --%[1]s-schema out", p.name)
 		}
 	}
 	if f.schemas.inHeader && schemas == (schema.Decoder{}) {
-		return nil, usagef("--schema-id-in-header needs a schema: give --schema-registry URL")
+		return nil, usagef("--schema-id-in-header needs a schema: give --schema-registry URL or builtin")
 	}
 	e.value.always = e.value.always || schemas.Registry != nil && !f.json
 	return e, nil

@@ -4,23 +4,40 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/troupe-mq/troupe/cmd/input"
+	"github.com/troupe-mq/troupe/wire/client"
 	"github.com/troupe-mq/troupe/wire/schema"
 )
 
-// registryHelp explains how consume and produce connect to a schema registry.
-const registryHelp = `The login and the certificates for the registry come from the file of --command-config: basic.auth.user.info has
+// registryHelp explains how commands connect to a schema registry.
+const registryHelp = `--schema-registry builtin means the registry of the cluster, which needs no address and no second login.
+The login and the certificates for a URL come from the file of --command-config: basic.auth.user.info has
 USER:PASSWORD, and schema.registry.ssl.truststore.location and schema.registry.ssl.keystore.location name files.`
+
+// builtInRegistry is the value of --schema-registry for the registry of the cluster.
+const builtInRegistry = "builtin"
+
+func registryFlag(set *pflag.FlagSet, registry *string, preset string) {
+	set.StringVar(registry, "schema-registry", preset, "`URL` of a schema registry with Confluent's API, or "+builtInRegistry)
+}
+
+// clusterTransport reaches the built-in registry. Commands check their flags before they connect, so it gets its client later.
+type clusterTransport struct{ http.RoundTripper }
+
+func (t *clusterTransport) use(c *client.Client) { t.RoundTripper = c.SchemaRegistry() }
 
 // schemaFlags are the flags that say where consume and produce find schemas.
 type schemaFlags struct {
 	registry   string
+	cluster    clusterTransport
 	key, value partFlags
 	inHeader   bool // only for produce
 }
@@ -36,7 +53,7 @@ type partFlags struct {
 }
 
 func (f *schemaFlags) add(set *pflag.FlagSet) {
-	set.StringVar(&f.registry, "schema-registry", "", "`URL` of a schema registry with Confluent's API")
+	registryFlag(set, &f.registry, "")
 	f.key.name, f.value.name = "key", "value"
 	for _, p := range []*partFlags{&f.key, &f.value} {
 		set.StringArrayVar(&p.files, p.name+"-schema", nil, ".avsc, .proto or .json `file` for the "+p.name+"s; repeat it for imported files")
@@ -80,18 +97,31 @@ func (f *schemaFlags) open(cmd *cobra.Command) (schemas schema.Decoder, err erro
 	if schemas.Key, err = f.key.readSchema(); err != nil {
 		return schemas, err
 	}
-	if schemas.Value, err = f.value.readSchema(); err != nil || !cmd.Flags().Changed("schema-registry") {
-		return schemas, err
+	switch schemas.Value, err = f.value.readSchema(); {
+	case err != nil:
+	case cmd.Flags().Changed("schema-registry"):
+		schemas.Registry, err = openRegistry(cmd.Context(), f.registry, &f.cluster, 0)
+	case f.key.subject != "" || f.value.subject != "":
+		schemas.Registry = schema.BuiltIn(&f.cluster)
 	}
-	cfg, err := registryConfig(cmd.Context())
+	return schemas, err
+}
+
+// openRegistry returns the registry for a value of --schema-registry. The timeout of a request is 0 for the default.
+func openRegistry(ctx context.Context, address string, cluster *clusterTransport, timeout time.Duration) (*schema.Registry, error) {
+	if address == builtInRegistry {
+		return schema.NewRegistry(schema.RegistryConfig{Transport: cluster, Timeout: timeout})
+	}
+	cfg, err := registryConfig(ctx)
 	if err != nil {
-		return schemas, err
+		return nil, err
 	}
-	cfg.URL = f.registry
-	if schemas.Registry, err = schema.NewRegistry(cfg); err != nil {
-		return schemas, usagef("--schema-registry: %w", err)
+	cfg.URL, cfg.Timeout = address, timeout
+	registry, err := schema.NewRegistry(cfg)
+	if err != nil {
+		return nil, usagef("--schema-registry: %w", err)
 	}
-	return schemas, nil
+	return registry, nil
 }
 
 // readSchema returns the schema in the files, or nil without files.

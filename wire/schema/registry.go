@@ -27,8 +27,10 @@ const (
 // registeredName is the file name of a schema from a registry, which names only references.
 const registeredName = "(schema)"
 
-// builtInURL is in the requests to the built-in registry, which has no address.
-const builtInURL = "http://built-in.invalid"
+const (
+	builtInURL  = "http://built-in.invalid" // in the requests to the built-in registry, which has no address
+	builtInName = "the built-in schema registry"
+)
 
 // RegistryConfig says how to reach a registry.
 type RegistryConfig struct {
@@ -41,7 +43,7 @@ type RegistryConfig struct {
 	Transport http.RoundTripper
 }
 
-// Registry reads schemas from a registry with Confluent's API. It is safe for concurrent use.
+// Registry is a client of a registry with Confluent's API. It is safe for concurrent use.
 type Registry struct {
 	client  *sr.Client
 	name    string // for errors; has no login
@@ -70,7 +72,7 @@ func NewRegistry(config RegistryConfig) (*Registry, error) {
 	}
 	r := &Registry{name: "the schema registry at " + strings.Join(urls, ","), timeout: cmp.Or(config.Timeout, defaultTimeout)}
 	if config.URL == builtInURL {
-		r.name = "the built-in schema registry"
+		r.name = builtInName
 	}
 	r.cache = newCache(r.load)
 	if config.Transport == nil {
@@ -89,6 +91,12 @@ func NewRegistry(config RegistryConfig) (*Registry, error) {
 		return nil, err
 	}
 	return r, nil
+}
+
+// BuiltIn returns the built-in registry behind a transport.
+func BuiltIn(transport http.RoundTripper) *Registry {
+	r, _ := NewRegistry(RegistryConfig{Transport: transport}) // only a URL can be invalid
+	return r
 }
 
 // parseURL never quotes the text in its error, because the text may contain a password.
@@ -251,13 +259,16 @@ var errNotFound = errors.New("not found")
 // outageError is a failure that requests for all other schemas would have, too.
 type outageError struct{ error }
 
-// explain words the error of a request. It never quotes the body of an answer, which may not come from a registry.
+// explain words the error of a request. It quotes only the built-in registry, since an address may be that of another server.
 func (r *Registry) explain(err error) error {
 	describe := func(format string, args ...any) error {
 		return fmt.Errorf("%s %s", r.name, fmt.Sprintf(format, args...))
 	}
 	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
 		status := fmt.Sprintf("HTTP %d %s", answer.StatusCode, http.StatusText(answer.StatusCode))
+		if r.name == builtInName {
+			status = answer.Message
+		}
 		switch code := answer.StatusCode; {
 		case code == http.StatusNotFound:
 			return fmt.Errorf("%w in %s", errNotFound, r.name)
@@ -267,7 +278,7 @@ func (r *Registry) explain(err error) error {
 			return describe("needs a valid user and password with access to this schema (%s)", status)
 		case code < http.StatusBadRequest:
 			return outageError{describe("redirects to another address (%s); use that address as its URL", status)}
-		case code == http.StatusTooManyRequests || code > http.StatusInternalServerError:
+		case code == http.StatusTooManyRequests || code > http.StatusInternalServerError || answer.ErrorCode == codeNoLeader:
 			return outageError{describe("is not available (%s)", status)}
 		}
 		return describe("answers with %s", status)

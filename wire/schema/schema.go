@@ -4,6 +4,7 @@
 //	decoder.go     chooses the schema for a key or a value; start here
 //	id.go          how a record names its schema
 //	registry*.go   requests to the registry, and the cache of their results
+//	subjects.go    requests that list, register, check and delete versions; layout.go prints a version
 //	avro*.go, protobuf*.go, jsonschema.go   the three types
 //	fields.go      Protobuf without a schema
 //	source.go      what package definition shares with the decoders
