@@ -6,6 +6,7 @@
 //	/topics        page with all topics; /topics/NAME has the partitions and the configuration of one, /topics/NAME/records its records
 //	               /topics/NAME/records.jsonl has the records of a query as a file
 //	/groups        page with all consumer groups; /groups/show?group=NAME has the lag, members and rebalances of one
+//	/schemas       page with the subjects of the built-in registry; /schemas/show?subject=NAME compares the versions of one
 //	/explain       page that says why a partition has a problem: /explain?topic=NAME&partition=0
 //	/events        page that says what happened lately: lost brokers, elections, rebalances
 //	/brokers       page with all brokers and their disks, reassignments and open transactions; /brokers/ID shows one
@@ -26,7 +27,7 @@
 // that they use as Kafka clients. Scripts send the name and the password with each request (HTTP Basic).
 //
 // Without an authorizer, there is no login. So the port is on loopback by default. If the port of such a broker is not on
-// loopback, the pages show neither records nor users, and change nothing.
+// loopback, the pages show no records, schemas or users, and change nothing.
 //
 // The operator's browser can also show pages of other sites. These pages can send requests to this server, even on loopback. So
 // GET requests change nothing, and the server refuses all other requests from such pages. On loopback, the server accepts only
@@ -181,7 +182,7 @@ type Config struct {
 	Audit      *rights.Log                                       // may be nil
 	Now        func() time.Time
 
-	// Registry has the schemas with which the pages decode records. It may be nil.
+	// Registry has the schemas with which the pages decode records. If it is nil, they use Schemas.
 	Registry *schema.Registry
 	// Schemas is the built-in schema registry. It may be nil.
 	Schemas Schemas
@@ -228,6 +229,8 @@ type Console struct {
 	log      *slog.Logger
 	logins   web.Logins
 
+	allSchemas *schema.Registry // see newAllSchemas
+
 	searching   chan struct{} // one element for each running search by a field
 	downloading chan struct{} // one element for each running download
 
@@ -242,6 +245,7 @@ func New(source Source, metrics map[string]http.Handler, log *slog.Logger, confi
 	c := &Console{config: config, source: source, log: log, searching: make(chan struct{}, 1), downloading: make(chan struct{}, maxDownloads)}
 	c.logins = web.Logins{Listener: Listener, Log: log, Now: config.Now}
 	c.monitoringPaths = slices.AppendSeq([]string{healthPath, readyPath, inSyncPath}, maps.Keys(metrics))
+	c.allSchemas = c.newAllSchemas()
 	c.server = newServer(c.routes(metrics), log, config)
 	return c, nil
 }
@@ -320,6 +324,8 @@ func (c *Console) table(metrics map[string]http.Handler, files http.Handler) []r
 		{"GET /groups/show", rights.SeeConsole, http.HandlerFunc(c.group)},
 		{"GET /groups/reset", rights.SeeConsole, http.HandlerFunc(c.previewReset)},
 		{"POST /groups/reset", rights.SeeConsole, http.HandlerFunc(c.reset)},
+		{"GET " + schemasPath, rights.SeeConsole, http.HandlerFunc(c.subjects)},
+		{"GET " + schemasPath + "/show", rights.SeeConsole, http.HandlerFunc(c.subject)},
 		{"GET /events", rights.SeeConsole, http.HandlerFunc(c.events)},
 		{"GET /explain", rights.SeeConsole, http.HandlerFunc(c.explainPartition)},
 		{"GET /brokers", rights.SeeConsole, http.HandlerFunc(c.brokers)},

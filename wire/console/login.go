@@ -75,7 +75,7 @@ func (c *Console) isOpen(view wire.View) bool {
 }
 
 var errShared = wire.Errorf(wire.ClusterAuthorizationFailed,
-	"any program in the network can use this port without a login, so it shows neither records nor users, "+
+	"any program in the network can use this port without a login, so it shows no records, schemas or users, "+
 		"and changes nothing: use it on the broker's machine with --admin 127.0.0.1:9644, "+
 		"or set up users and an authorizer, for example with \"troupe cluster secure\"")
 

@@ -21,6 +21,7 @@ var navigation = []navigationEntry{
 	{"/", "Overview"},
 	{"/topics", "Topics"},
 	{"/groups", "Groups"},
+	{schemasPath, "Schemas"}, // only with the built-in registry
 	{"/brokers", "Brokers"},
 	{mirrorsPath, "Mirrors"}, // only if the cluster has one
 	{"/actors", "Actors"},
@@ -49,8 +50,9 @@ type frame struct {
 
 func (c *Console) frame(r *http.Request, title string) frame {
 	f := frame{Title: title, Version: c.config.Version, Broker: c.source.BrokerID(), Warnings: c.config.Warnings(), Profiles: true}
+	hidden := map[string]bool{mirrorsPath: len(c.source.MirrorNames()) == 0, schemasPath: !c.hasSchemas()}
 	for _, p := range navigation {
-		if p.Path != mirrorsPath || len(c.source.MirrorNames()) > 0 {
+		if !hidden[p.Path] {
 			f.Navigation = append(f.Navigation, p)
 		}
 		if r.URL.Path == p.Path || p.Path != "/" && strings.HasPrefix(r.URL.Path, p.Path+"/") {

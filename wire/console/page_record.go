@@ -40,7 +40,7 @@ func (c *Console) renderRecord(w http.ResponseWriter, r *http.Request, status in
 	if err != nil {
 		page.Problem, status = problem(err), statusOf(err)
 	} else if topics := c.source.Topics(); topics != nil {
-		c.newDecoder(wholeBytes).show(r.Context(), topics, frame.Topic.ID, &page.recordRow, maxShownBytes)
+		c.newDecoder(r, wholeBytes).show(r.Context(), topics, frame.Topic.ID, &page.recordRow, maxShownBytes)
 	}
 	if row.Offset > 0 {
 		page.Prev = recordURL(frame.Topic.Name, row.Partition, row.Offset-1)

@@ -48,7 +48,7 @@ func (c *Console) renderRecords(w http.ResponseWriter, r *http.Request, status i
 		return
 	}
 	frame.OnRecords = true
-	page := recordsPage{topicFrame: frame, Query: newRecordsQuery(r.URL.Query()), Sending: form, Decodes: c.config.Registry != nil}
+	page := recordsPage{topicFrame: frame, Query: newRecordsQuery(r.URL.Query()), Sending: form, Decodes: c.config.Registry != nil || c.hasSchemas()}
 	page.Still = !page.Query.Follow
 	if err := c.readRecords(r, &page); err != nil {
 		page.Problem = problem(err)
@@ -94,7 +94,7 @@ func (c *Console) readRecords(r *http.Request, page *recordsPage) error {
 		return err
 	}
 	page.Records = interleave(found, page.Records, q.Newest())
-	dec := c.newDecoder(maxShownBytes) // more than a list shows, to notice most records that do not fit their schema
+	dec := c.newDecoder(r, maxShownBytes) // more than a list shows, to notice most records that do not fit their schema
 	for i := range page.Records {
 		row := &page.Records[i]
 		dec.show(r.Context(), topics, page.Topic.ID, row, shownBytes)
@@ -122,7 +122,7 @@ func (c *Console) browse(r *http.Request, topics Topics, page *recordsPage, rang
 		fill(topics.Browse(r.Context(), &ask))
 		return nil
 	}
-	s, err := c.newScan(topics, page.Topic.ID, q)
+	s, err := c.newScan(r, topics, page.Topic.ID, q)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"unicode/utf8"
 
@@ -13,7 +14,7 @@ import (
 )
 
 var (
-	errNoRegistry = errors.New("the broker has no setting schema.registry.url")
+	errNoRegistry = errors.New("the broker has no setting schema.registry.url or schema.registry.listen")
 	errNoBudget   = errors.New("the records before this one have used up the limit of a page: open the whole record")
 	errLargeJSON  = errors.New("its JSON is too large for the console: read it with troupe consume")
 	schemaTypes   = map[string]string{"avro": "Avro", "protobuf": "Protobuf", "json": "JSON Schema"}
@@ -30,18 +31,32 @@ const guessWork = 16
 // the budget by one record at most.
 type decoder struct {
 	registry     *schema.Registry
-	budget       int // work that is left
-	maxJSONBytes int // of one key or value
+	guard        *schemaGuard // nil if the visitor may use all schemas
+	budget       int          // work that is left
+	maxJSONBytes int          // of one key or value
 }
 
-func (c *Console) newDecoder(maxJSONBytes int) *decoder {
-	return &decoder{registry: c.config.Registry, budget: requestWork, maxJSONBytes: maxJSONBytes}
+func (c *Console) newDecoder(r *http.Request, maxJSONBytes int) *decoder {
+	dec := &decoder{registry: c.config.Registry, budget: requestWork, maxJSONBytes: maxJSONBytes}
+	if dec.registry == nil && c.hasSchemas() {
+		dec.registry = c.allSchemas
+		if !c.isOpen(c.source.View()) {
+			dec.guard = &schemaGuard{c.schemasFor(r), map[schemaName]error{}}
+		}
+	}
+	return dec
 }
 
 // decode decodes a whole key or value, and appends its JSON to dst. If the data names a schema, the result has JSON or an error.
 func (dec *decoder) decode(ctx context.Context, dst []byte, part schema.Part, data []byte, headers []record.RecordHeader) schema.Decoded {
 	d := schema.Decoder{Registry: dec.registry, MaxJSONBytes: dec.maxJSONBytes}.Decode(ctx, dst, part, data, headers)
 	dec.budget -= d.Work
+	if dec.guard != nil && d.Type != "" { // only now, so that the cache limits the requests for ids that do not exist
+		work, err := dec.guard.check(ctx, d.ID)
+		if dec.budget -= work; err != nil {
+			return schema.Decoded{ID: d.ID, Err: err}
+		}
+	}
 	switch {
 	case d.Beginning != nil:
 		d.Err = errLargeJSON

@@ -82,7 +82,7 @@ func (d *download) prepare(c *Console, r *http.Request) ([]wire.BrowseRange, err
 	if err != nil {
 		return nil, err
 	}
-	if d.scan, err = c.newScan(topics, topic.ID, q); err != nil {
+	if d.scan, err = c.newScan(r, topics, topic.ID, q); err != nil {
 		return nil, err
 	}
 	d.ask.Backwards, d.filters = false, q.Field != ""

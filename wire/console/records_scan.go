@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/jsonl"
@@ -29,8 +30,8 @@ const (
 	maxPieceRecords = 1000
 )
 
-func (c *Console) newScan(topics Topics, topic wire.TopicID, q recordsQuery) (*scan, error) {
-	s := &scan{decoder: c.newDecoder(wholeBytes), console: c, topics: topics, ask: q.browse(topic, nil, pageRecords)}
+func (c *Console) newScan(r *http.Request, topics Topics, topic wire.TopicID, q recordsQuery) (*scan, error) {
+	s := &scan{decoder: c.newDecoder(r, wholeBytes), console: c, topics: topics, ask: q.browse(topic, nil, pageRecords)}
 	if q.Field != "" {
 		var err error
 		if s.filter, err = jsonl.ParseFilter(q.Field, c.config.Now()); err != nil {
