@@ -27,7 +27,8 @@ func (s *securing) findLosses(ctx context.Context, c *client.Client, clients []c
 		open = append(open, s.brokers[i].plan.Open...)
 	}
 	if s.any(func(b *securedBroker) bool { return b.plan.RegistryLogin }) {
-		note(ctx, "after step 3, clients of the schema registry need a login, and from other machines https:// and %s; this command cannot list them", authorityFile)
+		note(ctx, "after step 3, clients of the schema registry need a login, and from other machines https:// and %s; "+
+			"this command cannot list them", authorityFile)
 	}
 	authorizes := s.any(func(b *securedBroker) bool { return b.plan.Authorize })
 	known := make(map[client.AccessQuestion]bool)

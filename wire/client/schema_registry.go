@@ -28,7 +28,7 @@ var errNoRegistry = wire.Errorf(wire.UnsupportedVersion, "a broker has an older 
 func (t registryTransport) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 	q := wire.RegistryRequest{Method: cmp.Or(r.Method, http.MethodGet), Target: r.URL.RequestURI()}
 	if r.Body != nil {
-		defer r.Body.Close()
+		defer func() { _ = r.Body.Close() }()
 		if q.Body, err = io.ReadAll(io.LimitReader(r.Body, maxRegistryBody)); err != nil {
 			return nil, err
 		}

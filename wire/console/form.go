@@ -51,7 +51,8 @@ func (c *Console) client(r *http.Request, action *rights.Action) rights.Client {
 		return client.As(action)
 	}
 	return rights.Client{
-		View: c.source.View(), Caller: &wire.Caller{Principal: wire.Anonymous, Host: web.ClientHost(r), Listener: Listener}, Action: action, Now: c.config.Now(),
+		View: c.source.View(), Caller: &wire.Caller{Principal: wire.Anonymous, Host: web.ClientHost(r), Listener: Listener},
+		Action: action, Now: c.config.Now(),
 		Log: c.config.Audit,
 	}
 }

@@ -91,7 +91,8 @@ func page[T any](c *call, list []T, answer func(T) (any, error)) (any, error) {
 			body = append(body, ',')
 		}
 		if body = append(body, encode(a)...); len(body) > maxListBytes {
-			return nil, catalog.Errorf(catalog.TooLarge, "the list has more than %d bytes: ask for parts with offset and limit, such as limit=%d", maxListBytes, i)
+			return nil, catalog.Errorf(catalog.TooLarge, "the list has more than %d bytes: ask for parts with offset and limit, such as limit=%d",
+				maxListBytes, i)
 		}
 	}
 	return append(body, ']'), nil
