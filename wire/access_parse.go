@@ -61,8 +61,8 @@ func ParsePattern(t ResourceType, name string) (ACL, error) {
 		return ACL{}, fmt.Errorf("the name of the %v is missing; write * for all", t)
 	case strings.Contains(prefix, everything):
 		return ACL{}, errors.New("a star can only be at the end: abc* stands for all names that begin with abc")
-	case t == ResourceTopic && prefix != "" && !LooksLikeTopic(prefix):
-		return ACL{}, errors.New("the name of a topic has only letters, digits, dots, underscores and hyphens")
+	case t == ResourceTopic && prefix != "" && !LooksLikeTopic(strings.ReplaceAll(prefix, "/", ".")): // a subject may be the path of a file
+		return ACL{}, errors.New("the name of a topic has only letters, digits, dots, underscores and hyphens; that of a subject may also have slashes")
 	}
 	return acl, nil
 }

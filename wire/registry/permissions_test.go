@@ -11,10 +11,9 @@ import (
 )
 
 func allow(user string, o wire.Operation, topic string) wire.ACL {
-	return wire.ACL{
-		Resource: wire.ResourceTopic, Name: topic, Pattern: wire.PatternLiteral, Principal: wire.UserPrincipal(user), Host: "*",
-		Operation: o, Permission: wire.PermissionAllow,
-	}
+	acl := must(wire.ParsePattern(wire.ResourceTopic, topic)) // as the command line and the console do
+	acl.Principal, acl.Host, acl.Operation, acl.Permission = wire.UserPrincipal(user), "*", o, wire.PermissionAllow
+	return acl
 }
 
 // guarded starts a broker with an authorizer, and returns a client for each user in the ACLs, and for the super user "root".
@@ -101,7 +100,7 @@ func proto(message string, imported ...string) string {
 
 func TestReaderOfSchemaReadsExactlyItsReferences(t *testing.T) {
 	virtual.Run(t, func(w *virtual.World) {
-		_, users := guarded(w, allow("producer", wire.OperationWrite, "t"), allow("author", wire.OperationWrite, "shop/a.proto"))
+		_, users := guarded(w, allow("producer", wire.OperationWrite, "t"), allow("author", wire.OperationWrite, "shop/*"))
 		users["author"].play(`
 			POST /subjects/shop%2Fa.proto/versions ` + proto("A {}") + ` => {"id":1}
 			POST /subjects/shop%2Fa.proto/versions ` + proto("A { int32 later = 1; }") + ` => {"id":2}`)
