@@ -103,42 +103,60 @@ func forEach[T any](ctx context.Context, list []T, do func(T) error) error {
 
 var errInterrupted = errors.New("interrupted")
 
-// newCheckedClient returns a client after a test request. It returns an error if the servers at the addresses are not Troupe brokers,
-// or if a flag for TLS or for the login is missing.
+// newCheckedClient returns a client after a test request.
 func newCheckedClient(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	c, err := client.NewWith(cfg)
 	if err != nil {
 		return nil, err
 	}
-	for begun := time.Duration(0); begun < dialTimeout; begun += tryTimeout {
-		if err = tryBrokers(ctx, c); errors.Is(err, wire.NotController) {
-			note(ctx, "%s", wire.Sentence(err)) // the command may still succeed
-			break
-		}
-		if !errors.Is(err, context.DeadlineExceeded) {
-			break
-		}
-	}
-	if refused := explainLogin(err); refused != nil {
+	if err := checkClient(ctx, c, cfg); err != nil {
 		_ = c.Close() // the caller gets an error instead of the client
-		return nil, refused
+		return nil, err
 	}
-	if !errors.Is(err, client.ErrNotTroupe) {
-		return c, nil // for other errors the command's own requests give a better message
+	return c, nil
+}
+
+// checkClient returns an error if the servers at the addresses are not Troupe brokers, or if the flags for TLS or for the login do
+// not fit them. It ignores other errors, for which the command's own requests give a better message.
+func checkClient(ctx context.Context, c *client.Client, cfg client.Config) error {
+	unanswered := func(err error) bool {
+		return errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, wire.NotController)
 	}
-	_ = c.Close() // the caller gets an error instead of the client
-	where := strings.Join(cfg.Addrs, ", ")
+	err := tryBrokers(ctx, c)
+	if unanswered(err) {
+		if mismatch := findMismatch(ctx, cfg.Addrs, cfg.TLS != nil); mismatch != nil {
+			return mismatch
+		}
+	}
+	for waited := tryTimeout; waited < dialTimeout && unanswered(err); waited += tryTimeout {
+		err = tryBrokers(ctx, c)
+	}
+	if errors.Is(err, wire.NotController) {
+		note(ctx, "%s", wire.Sentence(err)) // the command may still succeed
+	}
+	if errors.Is(err, client.ErrNotTroupe) && !needsTLS(err) {
+		return explainOtherServer(err, strings.Join(cfg.Addrs, ", "))
+	}
+	return explainLogin(err)
+}
+
+// explainOtherServer adds a remedy to client.ErrNotTroupe.
+func explainOtherServer(err error, where string) error {
 	switch {
 	case errors.Is(err, wire.MismatchedEndpointType):
-		return nil, err // the error names the right port
-	case strings.Contains(err.Error(), "HTTP"):
-		return nil, fmt.Errorf("%s speaks HTTP: that is the admin port of a broker, or another server; the default port for clients is %s", where, defaultPort)
+		return err // the error names the right port
+	case speaksHTTP(err):
+		return fmt.Errorf("%s speaks HTTP: that is the admin port of a broker, or another server; the default port for clients is %s", where, defaultPort)
 	}
-	return nil, fmt.Errorf("the server at %s is not a Troupe broker, or it has a much older version; "+
+	return fmt.Errorf("the server at %s is not a Troupe broker, or it has a much older version; "+
 		"give the address of a broker with --bootstrap host:port", where)
 }
 
-// tryTimeout limits one test request of newCheckedClient.
+func speaksHTTP(err error) bool {
+	return errors.Is(err, client.ErrNotTroupe) && strings.Contains(err.Error(), "HTTP")
+}
+
+// tryTimeout limits one test request of checkClient.
 const tryTimeout = time.Second
 
 func tryBrokers(ctx context.Context, c *client.Client) error {

@@ -55,8 +55,9 @@ func loginFlags(set *pflag.FlagSet) {
 
 // secured says how a command connects.
 type secured struct {
-	tls   *tls.Config // nil without encryption
-	login client.Login
+	tls       *tls.Config // nil without encryption
+	tlsReason string      // the flags and settings that turn on encryption
+	login     client.Login
 }
 
 // securedKey is the context key of the function that reads the TLS settings and the user of a command.
@@ -89,6 +90,38 @@ func secure(ctx context.Context, cfg *client.Config) error {
 	return err
 }
 
+// tlsReason returns the flags and settings that make a command encrypt.
+func tlsReason(ctx context.Context) string {
+	var s secured
+	if read, ok := ctx.Value(securedKey{}).(func() (secured, error)); ok {
+		s, _ = read() // secure has reported an error
+	}
+	return cmp.Or(s.tlsReason, "its settings")
+}
+
+// readTLSReason names each flag, variable and setting that turns on encryption. It returns "" if there is none.
+func readTLSReason(set *pflag.FlagSet, protocol string) string {
+	value := func(flag string) string { return set.Lookup(flag).Value.String() }
+	origin := func(flag, variable string) string {
+		if set.Changed(flag) {
+			return "--" + flag
+		}
+		return variable
+	}
+	var reasons []string
+	if strings.HasSuffix(protocol, "SSL") {
+		file := fmt.Sprintf("%s (%s)", value(flagCommandConfig), origin(flagCommandConfig, "TROUPE_COMMAND_CONFIG"))
+		reasons = append(reasons, "security.protocol="+protocol+" in "+file)
+	}
+	if value(flagTLS) == "true" {
+		reasons = append(reasons, "--"+flagTLS)
+	}
+	if value(flagTLSCA) != "" {
+		reasons = append(reasons, origin(flagTLSCA, "TROUPE_TLS_CA"))
+	}
+	return strings.Join(reasons, " and ")
+}
+
 func readLogin(cmd *cobra.Command, std streams, configFile *commandConfig) (s secured, err error) {
 	set := cmd.Flags()
 	if set.Lookup(flagLogin) == nil {
@@ -108,7 +141,7 @@ func readLogin(cmd *cobra.Command, std streams, configFile *commandConfig) (s se
 			return s, err
 		}
 	}
-	if strings.HasSuffix(protocol, "SSL") || value(flagTLS) == "true" || value(flagTLSCA) != "" {
+	if s.tlsReason = readTLSReason(set, protocol); s.tlsReason != "" {
 		if s.tls, err = clientTLS(settings); err != nil {
 			return s, err
 		}
@@ -206,7 +239,7 @@ func explainLogin(err error) error {
 	case err != nil && strings.Contains(err.Error(), "unless PLAIN is named"):
 		return fmt.Errorf("%w; to send the password unencrypted, give --%s with security.protocol=SASL_PLAINTEXT and sasl.mechanism=PLAIN",
 			err, flagCommandConfig)
-	case err != nil && strings.Contains(err.Error(), "this port needs TLS"):
+	case needsTLS(err):
 		return fmt.Errorf("%w; encrypt with --%s or --%s", err, flagTLS, flagTLSCA)
 	}
 	return nil
