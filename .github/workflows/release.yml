@@ -18,6 +18,7 @@ jobs:
     timeout-minutes: 45
     permissions:
       contents: write # creates the release
+      packages: write # pushes the images
     steps:
       - uses: actions/checkout@v6
         with:
@@ -35,3 +36,17 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" dist/troupe* dist/SHA256SUMS
+      - uses: docker/setup-buildx-action@v3
+      - name: Publish the images
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          image=ghcr.io/${GITHUB_REPOSITORY,,} version=${GITHUB_REF_NAME#v}
+          publish() {
+            docker buildx build --push --platform linux/amd64,linux/arm64 \
+              --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$@" dist/container
+          }
+          publish --tag "$image:$version"
+          # Testcontainers reads the tag as a version of Confluent Platform, and refuses KRaft if it is too low.
+          publish --file dist/container/Dockerfile.shell --tag "$image-shell:$version" --tag "$image-shell:8.$version"

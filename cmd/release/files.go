@@ -54,7 +54,7 @@ func (r *release) archives(context.Context) error {
 	return nil
 }
 
-// container writes the directory from which "docker build" creates the container image. It moves the programs for Linux
+// container writes the directory from which "docker build" creates the container images. It moves the programs for Linux
 // into this directory. So all other steps that need these programs must run earlier.
 func (r *release) container(context.Context) error {
 	directory := filepath.Join(r.out, "container")

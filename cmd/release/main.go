@@ -6,7 +6,7 @@
 //
 //	troupe-1.2.0-linux-amd64.tar.gz, ...   program, manual, man pages and completion for each system
 //	troupe_1.2.0_amd64.deb, *.rpm          packages for Linux; cmd/release/nfpm.yaml lists their content
-//	container/                             Dockerfile with the programs for it, and compose files
+//	container/                             Dockerfiles of both images with their content, and compose files
 //	troupe-1.2.0.tgz                       Helm chart
 //	SHA256SUMS                             checksums of the files
 //
