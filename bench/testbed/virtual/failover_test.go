@@ -200,6 +200,7 @@ func (p *pair) restore() {
 	p.primary.expect("old records after a restore", p.primary.readAll().contain(content.without(saved.superseded())))
 	p.primary.takeOverGroups(saved)
 
+	p.standby.operateRegistry("release")                                         // only then can _schemas be deleted
 	p.change(client.MirrorChange{Action: wire.MirrorDelete, DeleteTopics: true}) // a rebuilt source needs a new mirror
 	p.standby.ledger = newLedger()
 	p.createMirror(false)
