@@ -20,6 +20,8 @@
 //	python/    the serializers of confluent-kafka, against troupe consume and troupe produce
 //	java/      Apache Avro, against the verdicts and prints of the schema registry
 //
+// registry_test.go tests the built-in schema registry with confluent-kafka, with franz-go, and with the two JavaScript clients in serializers/.
+//
 // The package console opens the web console of the brokers in a browser. The package monitoring reads the metrics of the brokers with
 // Prometheus.
 //

@@ -21,32 +21,42 @@ var judgedValues = map[string]string{
 func TestCommandLineAndConfluentSerializersReadEachOther(t *testing.T) {
 	skipWithBootstrap(t)
 	t.Parallel()
-	python, registry, prefix := findPython(t, "confluent"), schematest.New(t), topicName(t)
-	run := func(input, program string, args ...string) string {
-		t.Helper()
-		var complaint strings.Builder
-		command := exec.CommandContext(t.Context(), program, args...)
-		command.Stdin, command.Stderr = strings.NewReader(input), &complaint
-		out, err := command.Output()
-		if err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, complaint.String())
-		}
-		return string(out)
+	url := schematest.New(t).URL()
+	exchangeWithSerializers(t, bootstrap, url, url, url, nil)
+}
+
+// outputOf runs a program that must succeed.
+func outputOf(t *testing.T, input, program string, args ...string) string {
+	t.Helper()
+	var complaint strings.Builder
+	command := exec.CommandContext(t.Context(), program, args...)
+	command.Stdin, command.Stderr = strings.NewReader(input), &complaint
+	out, err := command.Output()
+	if err != nil {
+		t.Fatalf("%v: %v\n%s", args, err, complaint.String())
 	}
+	return string(out)
+}
+
+// exchangeWithSerializers lets the command line and Python read each other's records, in topics with the given configs. The command
+// line, the serializers and the deserializers each have their own address of one registry.
+func exchangeWithSerializers(t *testing.T, bootstrap, registry, writerURL, readerURL string, configs map[string]string) {
+	t.Helper()
+	python, prefix := findPython(t, "confluent"), topicName(t)
 	troupe := func(input string, args ...string) string {
 		t.Helper()
-		return run(input, binary, append(args, "--json", "--bootstrap", bootstrap, "--schema-registry", registry.URL())...)
+		return outputOf(t, input, binary, append(args, "--json", "--bootstrap", bootstrap, "--schema-registry", registry)...)
 	}
 	formats := map[string]string{} // by topic
 	for format := range judgedValues {
 		for _, place := range []string{"prefix", "header"} {
 			topic := prefix + "-" + format + "-" + place
 			formats[topic] = format
-			must(t, franz{bootstrap}, request{Op: "create", Topic: topic, Partitions: 1})
+			must(t, franz{bootstrap}, request{Op: "create", Topic: topic, Partitions: 1, Configs: configs})
 		}
 	}
 
-	run("", python, "python/schema_judge.py", "write", bootstrap, registry.URL(), prefix)
+	outputOf(t, "", python, "python/schema_judge.py", "write", bootstrap, writerURL, prefix)
 	for topic, format := range formats {
 		exported, want := troupe("", "consume", topic, "--until", "end"), judgedValues[format]
 		var got struct{ Key, Value json.RawMessage }
@@ -63,5 +73,5 @@ func TestCommandLineAndConfluentSerializersReadEachOther(t *testing.T) {
 		troupe(`{"key":`+want+`,"value":`+want+"}\n", produce...)
 		troupe(exported, "produce", topic)
 	}
-	run("", python, "python/schema_judge.py", "check", bootstrap, registry.URL(), prefix)
+	outputOf(t, "", python, "python/schema_judge.py", "check", bootstrap, readerURL, prefix)
 }

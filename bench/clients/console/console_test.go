@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
 )
@@ -38,6 +39,7 @@ func TestConsolePagesWorkInBrowser(t *testing.T) {
 		{"find cause of lag, and reset group", visit.resetGroup},
 		{"filter by a field, and download", visit.filterAndDownload},
 		{"explain failure of broker", visit.explainFailure},
+		{"compare schemas", visit.compareSchemas},
 		{"open every page", visit.openEveryPage},
 		{"delete topic", visit.deleteTopic},
 	} {
@@ -102,7 +104,9 @@ func startCluster(t *testing.T) *testbed.Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := testbed.StartCluster(t.Context(), testbed.ClusterConfig{Binary: binary, Dir: dir, Brokers: 3, Together: true})
+	cluster, err := testbed.StartCluster(t.Context(), testbed.ClusterConfig{
+		Binary: binary, Dir: dir, Brokers: 3, Together: true, Flags: []string{"--set", "schema.registry.listen=127.0.0.1:0"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,6 +139,24 @@ func (v visit) createTopic() {
 	v.Submit("Create the topic", "Name", "orders", "Partitions", "3", "Replicas", "3")
 	v.See("Topic id")
 	v.See("Records per second")
+}
+
+func (v visit) compareSchemas() {
+	registry, err := sr.NewClient(sr.URLs(v.cluster.Members[1].Process().Ready("registry")))
+	if err != nil {
+		v.t.Fatal(err)
+	}
+	for _, kind := range []string{"int", "long", "double"} {
+		text := fmt.Sprintf(`{"type":"record","name":"Order","fields":[{"name":"price","type":%q,"doc":%q}]}`, kind, markup)
+		if _, err := registry.CreateSchema(v.t.Context(), markup, sr.Schema{Schema: text}); err != nil {
+			v.t.Fatal(err)
+		}
+	}
+	v.Click("Schemas")
+	v.Click(markup)
+	v.See("Changes from version 2 to 3")
+	v.Submit("Compare", "From", "1")
+	v.See(`"type":"int"`)
 }
 
 func (v visit) findRecord() {

@@ -41,7 +41,7 @@ PROTO_FILES = [
         field { name: "id" number: 1 type: TYPE_INT32 } field { name: "name" number: 2 type: TYPE_STRING } }""",
     """name: "shop/order.proto" package: "shop" syntax: "proto3"
     dependency: ["shop/customer.proto", "google/protobuf/timestamp.proto", "google/type/money.proto"]
-    message_type { name: "Other" }
+    message_type { name: "Other" field { name: "order" number: 1 type: TYPE_MESSAGE type_name: ".shop.Events.Order" } }
     message_type { name: "Events" nested_type { name: "Order"
         field { name: "order_id" number: 1 type: TYPE_INT64 }
         field { name: "customer" number: 2 type: TYPE_MESSAGE type_name: ".shop.Customer" }
