@@ -65,27 +65,37 @@ func newBroker(ctx context.Context, c *Cluster, id int, cfg Config) (*Broker, er
 const anyLocalPort = "127.0.0.1:0"
 
 // assignPorts reserves new ports for the next start of the broker.
-func (b *Broker) assignPorts(ctx context.Context) error {
-	clients, err := reservePort(ctx)
-	if err != nil {
-		return err
-	}
-	peers, err := reservePort(ctx)
-	if err != nil {
-		clients.release()
-		return err
-	}
-	next := &ports{clients: clients, peers: peers}
-	if b.cfg.RegistryPort().Address == anyLocalPort { // only the first time, so the registry keeps its address
-		if next.registry, err = reservePort(ctx); err != nil {
-			next.release()
-			return err
+func (b *Broker) assignPorts(ctx context.Context) (err error) {
+	reserve := func(usual int) (reserved *port) {
+		if !b.cluster.usualPorts {
+			usual = 0
 		}
-		b.cfg.Static[config.KeyRegistryListen] = strings.Replace(b.cfg.Static[config.KeyRegistryListen], anyLocalPort, next.registry.address, 1)
+		if err == nil {
+			reserved, err = reservePort(ctx, usual)
+		}
+		return reserved
+	}
+	next := &ports{clients: reserve(usualClientPort), peers: reserve(0)}
+	// These two conditions hold only the first time, so the console and the registry keep their addresses.
+	if b.cfg.Admin == anyLocalPort {
+		next.admin = reserve(usualAdminPort)
+	}
+	if b.cfg.RegistryPort().Address == anyLocalPort {
+		next.registry = reserve(usualRegistryPort)
+	}
+	if err != nil {
+		next.release()
+		return err
 	}
 	next.former = b.ports.Load()
 	b.ports.Store(next)
-	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(clients.address), peers.address
+	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(next.clients.address), next.peers.address
+	if next.admin != nil {
+		b.cfg.Admin = next.admin.address
+	}
+	if next.registry != nil {
+		b.cfg.Static[config.KeyRegistryListen] = strings.Replace(b.cfg.Static[config.KeyRegistryListen], anyLocalPort, next.registry.address, 1)
+	}
 	return nil
 }
 
@@ -96,7 +106,8 @@ func (b *Broker) ID() int { return b.id }
 func (b *Broker) Addr() string { return b.ports.Load().clients.address }
 
 // AdminAddr returns the address of the web console and the metrics, as host:port, or "" if the broker does not run.
-// It also returns "" unless the setting admin.listener turns them on, such as with the value "127.0.0.1:0".
+// It also returns "" unless the setting admin.listener turns them on. With the value "127.0.0.1:0", each broker gets a free port,
+// and keeps it across restarts.
 func (b *Broker) AdminAddr() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,8 +117,7 @@ func (b *Broker) AdminAddr() string {
 	return b.node.Ready().Admin
 }
 
-// RegistryAddr is like AdminAddr, for the schema registry and the setting schema.registry.listen. With the value "127.0.0.1:0", each
-// broker gets a free port, and keeps it across restarts.
+// RegistryAddr is like AdminAddr, for the schema registry and the setting schema.registry.listen.
 func (b *Broker) RegistryAddr() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -152,7 +162,7 @@ func (b *Broker) run(ctx context.Context, traffic *network) (*node.Node, error) 
 		return nil, err
 	}
 	return node.Start(ctx, b.cfg, node.Options{
-		FS: b.disk.open(), BootID: b.disk.bootID(), Logger: b.log, Version: "embedded",
+		FS: b.disk.open(), BootID: b.disk.bootID(), Logger: slog.New(untilKilled{b.log.Handler(), traffic}), Version: "embedded",
 		Cluster: listener{tcp, traffic}, ClusterPackets: &packets{PacketConn: udp, network: traffic, closed: make(chan struct{})},
 		Dialer: dialer{traffic, b.cluster}, ClientConn: traffic.client,
 	})

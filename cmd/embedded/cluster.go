@@ -34,6 +34,11 @@ type Config struct {
 	Logger *slog.Logger
 	// BrokerSettings are settings of single brokers, such as broker.rack, by broker id. They override Settings.
 	BrokerSettings map[int]map[string]string
+	// Topics has the number of partitions of each topic that the cluster creates at its start. A topic that exists in Dir stays as it is.
+	Topics map[string]int
+	// UsualPorts gives the brokers the first free ports from 9092 upwards. Consoles at "127.0.0.1:0" then begin at 9644, and schema
+	// registries at 8081. Default: random free ports.
+	UsualPorts bool
 }
 
 // maxBrokers limits the brokers of a cluster. More would only slow a test down.
@@ -60,8 +65,9 @@ var defaults = map[string]string{
 
 // Cluster is a cluster of brokers in this process. Many goroutines may use it.
 type Cluster struct {
-	brokers []*Broker
-	t       TB // the test that uses the cluster; outside of tests, a value of the type program (testing.go)
+	brokers    []*Broker
+	usualPorts bool
+	t          TB // the test that uses the cluster; outside of tests, a value of the type program (testing.go)
 
 	life       context.Context // ends when the cluster closes
 	end        context.CancelFunc
@@ -100,12 +106,12 @@ func newCluster(ctx context.Context, cfg Config, t TB) (*Cluster, error) {
 	if saved > cfg.Brokers {
 		return nil, fmt.Errorf("a cluster of %d cannot continue with %s, which has the data of %d brokers", cfg.Brokers, cfg.Dir, saved)
 	}
-	c := &Cluster{t: t}
+	c := &Cluster{t: t, usualPorts: cfg.UsualPorts}
 	c.life, c.end = context.WithCancel(context.WithoutCancel(ctx))
 	for i := range cfg.Brokers {
 		b, err := newBroker(ctx, c, i+1, cfg)
 		if err != nil {
-			c.kill()
+			c.Kill()
 			return nil, err
 		}
 		b.joined = saved > 0
@@ -120,8 +126,11 @@ func newCluster(ctx context.Context, cfg Config, t TB) (*Cluster, error) {
 	if err == nil {
 		err = c.awaitVoters(ctx)
 	}
+	if err == nil {
+		err = c.createMissing(ctx, cfg.Topics)
+	}
 	if err != nil {
-		c.kill()
+		c.Kill()
 		return nil, err
 	}
 	return c, nil
@@ -148,18 +157,35 @@ func startAll(ctx context.Context, brokers []*Broker) error {
 // pollInterval is the time between two checks of a broker's state. A broker does not report changes of its state.
 const pollInterval = 2 * time.Millisecond
 
-// awaitVoters waits until the metadata log is replicated. From then on, the cluster survives the failure of a broker.
+// awaitVoters waits until the metadata log is replicated, and all brokers are ready. From then on, the cluster survives the failure of a broker.
 func (c *Cluster) awaitVoters(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err := poll(ctx, func() bool {
 		n := c.brokers[0].serving()
-		return n != nil && len(n.Broker().Quorum().Voters) > 2*c.expendable()
+		return n != nil && len(n.Broker().Quorum().Voters) > 2*c.expendable() && c.allReady()
 	})
 	if err != nil {
 		return fmt.Errorf("wait until the metadata of the cluster is replicated: %w", err)
 	}
 	return nil
+}
+
+// allReady reports whether each broker serves clients, and lists all brokers.
+func (c *Cluster) allReady() bool {
+	return !slices.ContainsFunc(c.brokers, func(b *Broker) bool {
+		n := b.serving()
+		return n == nil || n.CheckReady() != nil || len(n.Broker().View().Brokers()) < len(c.brokers)
+	})
+}
+
+// Healthy reports whether all brokers serve clients, and all replicas are in sync. After a fault, it shows when the cluster is ready
+// for the next one.
+func (c *Cluster) Healthy() bool {
+	return c.allReady() && !slices.ContainsFunc(c.brokers, func(b *Broker) bool {
+		n := b.serving()
+		return n == nil || !n.Broker().ClusterHealth(c.life).Healthy
+	})
 }
 
 func poll(ctx context.Context, holds func() bool) error {
@@ -266,27 +292,42 @@ func (c *Cluster) Brokers() []*Broker { return slices.Clone(c.brokers) }
 // "cleanup.policy=compact". Topics that a client uses without CreateTopic are created automatically, with one partition.
 func (c *Cluster) CreateTopic(name string, partitions int, configs ...string) {
 	c.t.Helper()
-	topic := wire.NewTopic{Name: name, Partitions: int32(min(partitions, 1<<30)), ReplicationFactor: -1}
+	var values []wire.ConfigValue
 	for _, setting := range configs {
 		key, value, found := strings.Cut(setting, "=")
 		if !found {
 			c.fail("create topic %s: %q is not a setting: write KEY=VALUE", name, setting)
 		}
-		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: key, Value: &value})
+		values = append(values, wire.ConfigValue{Name: key, Value: &value})
 	}
-	ctx, cancel := context.WithTimeout(c.life, patience)
-	defer cancel()
-	for _, b := range c.brokers {
-		if n := b.serving(); n != nil {
-			created := n.Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)
-			if err := created[0].Err; err != nil {
-				c.fail("create topic %s: %v", name, err)
-			}
-			c.await("all brokers know the topic "+name, func() bool { return c.knows(name) })
-			return
+	if err := c.createTopic(c.life, name, partitions, values); err != nil {
+		c.fail("create topic %s: %v", name, err)
+	}
+}
+
+// createMissing creates the topics of Config.Topics.
+func (c *Cluster) createMissing(ctx context.Context, topics map[string]int) error {
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if err := c.createTopic(ctx, name, topics[name], nil); err != nil && !errors.Is(err, wire.TopicAlreadyExists) {
+			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 	}
-	c.fail("create topic %s: no broker is up", name)
+	return nil
+}
+
+func (c *Cluster) createTopic(ctx context.Context, name string, partitions int, configs []wire.ConfigValue) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	topic := wire.NewTopic{Name: name, Partitions: int32(min(partitions, 1<<30)), ReplicationFactor: -1, Configs: configs}
+	for _, b := range c.brokers {
+		if n := b.serving(); n != nil {
+			if err := n.Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err; err != nil {
+				return err
+			}
+			return poll(ctx, func() bool { return c.knows(name) })
+		}
+	}
+	return errors.New("no broker is up")
 }
 
 // patience is the time limit for changes of the cluster, such as a new topic. They usually take milliseconds, but the machine may be busy.
@@ -412,8 +453,8 @@ func (c *Cluster) Close() error {
 	return err
 }
 
-// kill ends all brokers without a controlled shutdown.
-func (c *Cluster) kill() { c.close(func() {}) }
+// Kill is like Close, but ends all brokers at once, without a controlled shutdown.
+func (c *Cluster) Kill() { c.close(func() {}) }
 
 func (c *Cluster) close(stop func()) {
 	c.closing.Do(func() {

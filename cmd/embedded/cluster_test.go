@@ -414,3 +414,19 @@ func TestNewReturnsErrorForWrongDirectoryOrEndedContext(t *testing.T) {
 		t.Errorf("error after the end of the context = %v, want %v", err, context.Canceled)
 	}
 }
+
+func TestClusterIsUnhealthyWhileBrokerIsDownAndConsoleKeepsItsAddress(t *testing.T) {
+	t.Parallel()
+	c := embedded.StartWith(t, embedded.Config{Settings: map[string]string{"admin.listener": "127.0.0.1:0"}})
+	b := c.Broker(1)
+	before := b.AdminAddr()
+	if !c.Healthy() {
+		t.Error("Healthy after the start = false, want true")
+	}
+	if b.Kill(); c.Healthy() {
+		t.Error("Healthy after Kill = true, want false")
+	}
+	if b.Start(); b.AdminAddr() != before {
+		t.Errorf("address after a restart = %s, want %s", b.AdminAddr(), before)
+	}
+}

@@ -55,7 +55,7 @@ func (d *directory) open() disk.FS {
 	return d.run
 }
 
-func (d *directory) bootID() string { return firstBootID }
+func (d *directory) bootID() string { return disk.BootID() }
 
 func (d *directory) kill() {
 	if d.run != nil {

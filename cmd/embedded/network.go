@@ -105,6 +105,12 @@ func (n *network) end(change func(), selects func(*conn) bool) {
 	}
 }
 
+func (n *network) isDead() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.dead
+}
+
 func (n *network) isCut() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

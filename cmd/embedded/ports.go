@@ -17,19 +17,26 @@ const (
 	lastPort  = 32_000
 )
 
+// The ports at which clients expect a broker, its console and a schema registry.
+const (
+	usualClientPort   = 9092
+	usualAdminPort    = 9644
+	usualRegistryPort = 8081
+)
+
 // ports are the ports of a broker.
 type ports struct {
-	clients, peers *port
-	registry       *port  // nil unless this package chooses the port of the schema registry
-	former         *ports // the ports before Broker.Move; they stay reserved, so that old clients reach no other cluster
+	clients, peers  *port
+	admin, registry *port  // nil unless this package chooses the port
+	former          *ports // the ports before Broker.Move; they stay reserved, so that old clients reach no other cluster
 }
 
 func (p *ports) release() {
 	for ; p != nil; p = p.former {
-		p.clients.release()
-		p.peers.release()
-		if p.registry != nil {
-			p.registry.release()
+		for _, reserved := range []*port{p.clients, p.peers, p.admin, p.registry} {
+			if reserved != nil {
+				reserved.release()
+			}
 		}
 	}
 }
@@ -41,12 +48,15 @@ type port struct {
 	udp     *os.File
 }
 
-// reservePort returns a port that is free for both TCP and UDP.
-func reservePort(ctx context.Context) (*port, error) {
-	begin := rand.IntN(lastPort - firstPort)
+// reservePort returns a port that is free for both TCP and UDP: the first from the usual one upwards, or a random one if usual is 0.
+func reservePort(ctx context.Context, usual int) (*port, error) {
+	first, begin := usual, 0
+	if usual == 0 {
+		first, begin = firstPort, rand.IntN(lastPort-firstPort)
+	}
 	var last error
-	for i := range lastPort - firstPort {
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(firstPort+(begin+i)%(lastPort-firstPort)))
+	for i := range lastPort - first {
+		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(first+(begin+i)%(lastPort-first)))
 		udp, err := new(net.ListenConfig).ListenPacket(ctx, "udp", address)
 		if err != nil {
 			last = err
@@ -63,7 +73,7 @@ func reservePort(ctx context.Context) (*port, error) {
 		}
 		return &port{address: address, udp: file}, nil
 	}
-	return nil, fmt.Errorf("no port from %d to %d is free: %w", firstPort, lastPort, last)
+	return nil, fmt.Errorf("no port from %d to %d is free: %w", first, lastPort, last)
 }
 
 // listen opens the port for TCP and UDP.

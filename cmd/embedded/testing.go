@@ -40,7 +40,7 @@ func StartWith(t TB, cfg Config) *Cluster {
 	}
 	t.Cleanup(func() {
 		log.close() // otherwise messages about the end of the cluster would replace those about the test
-		c.kill()
+		c.Kill()
 		if t.Failed() && log.String() != "" {
 			t.Logf("log of the brokers:\n%s", log)
 		}
