@@ -14,6 +14,7 @@
 //	side-by-side  compares Troupe with the minimal broker in bench/floor                  compare_floor.go
 //	regression    compares the CPU time of a broker with that of another version          regression.go
 //	broker        measures start, memory and allocations of one broker                    broker.go
+//	dev           compares how quickly troupe dev and Apache Kafka serve a test           dev.go
 //	cluster       measures throughput, elections and replication of a cluster             cluster.go
 //	groups        measures rebalances, commits and lag of consumer groups                 groups.go
 //	failover      measures how long partitions acknowledge no record while brokers fail   failover.go
@@ -55,7 +56,7 @@ func main() {
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorMakerScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
 		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), mirrorScenario(),
-		smallScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		smallScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

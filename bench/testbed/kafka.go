@@ -56,6 +56,12 @@ func KafkaIn(directory string, java ...string) (Kafka, error) {
 	}, nil
 }
 
+// WithJVM returns the same installation with other options of the JVM.
+func (k Kafka) WithJVM(options ...string) Kafka {
+	k.java = options
+	return k
+}
+
 // kafkaStartLimit is the time until a node must serve clients. On a busy machine, a JVM needs minutes to start.
 const kafkaStartLimit = 3 * time.Minute
 

@@ -58,7 +58,7 @@ func (l *loader) rankLogDir(settings []Setting) []Setting {
 	for _, s := range settings {
 		if s.Key == "log.dir" && slices.ContainsFunc(rest, func(other Setting) bool { return other.Key == KeyData }) {
 			first = append(first, s)
-			l.formerData = append(l.formerData, s.canonical())
+			l.formerData = append(l.formerData, s.Canonical())
 		} else {
 			rest = append(rest, s)
 		}

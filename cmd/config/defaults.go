@@ -35,7 +35,7 @@ func defaultSettings(environ []string) map[string]Setting {
 		if !isDefaultVariable(name) {
 			continue
 		}
-		s := Setting{Key: environmentKey(strings.TrimPrefix(name, defaultPrefix)), Value: value, Origin: name}.canonical()
+		s := Setting{Key: environmentKey(strings.TrimPrefix(name, defaultPrefix)), Value: value, Origin: name}.Canonical()
 		if defaults[s.Key] = s; s.Value == "" {
 			delete(defaults, s.Key)
 		}

@@ -21,8 +21,8 @@ type Setting struct {
 	Origin     string // for example "--listen", "TROUPE_LISTENERS" or "server.properties:12"
 }
 
-// canonical returns the setting without spaces around its key and value, and with the key for which an alias stands.
-func (s Setting) canonical() Setting {
+// Canonical returns the setting without spaces around its key and value, and with the key for which an alias stands.
+func (s Setting) Canonical() Setting {
 	s.Key, s.Value = strings.TrimSpace(s.Key), strings.TrimSpace(s.Value)
 	s.Key = cmp.Or(aliases[s.Key], s.Key)
 	return s
@@ -136,7 +136,7 @@ func readSource(file, home string) ([]Setting, error) {
 // add adds settings that take precedence over the earlier ones.
 func (l *loader) add(settings ...Setting) {
 	for _, s := range settings {
-		s = s.canonical()
+		s = s.Canonical()
 		if earlier, found := l.settings[s.Key]; found {
 			l.noteOverride(earlier, s)
 		}

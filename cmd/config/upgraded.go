@@ -22,7 +22,7 @@ func (l *loader) isUpgraded(settings []Setting, byDefault Setting) bool {
 		values = append(values, filepath.Join(l.root, v.dir))
 	}
 	for _, s := range settings {
-		if s = s.canonical(); s.Key == KeyData {
+		if s = s.Canonical(); s.Key == KeyData {
 			values = append(values, s.Value)
 		}
 	}

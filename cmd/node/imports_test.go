@@ -149,7 +149,7 @@ var mayImport = map[string][]string{
 	},
 	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/catalog", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/catalog", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "cmd/embedded", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},
@@ -222,7 +222,7 @@ func TestOnlyPackagesOfActorsImportActorRuntime(t *testing.T) {
 }
 
 // The released program must not contain the packages that are only for tests and benchmarks, such as storage/faultfs. It does
-// contain bench/chaos, for the command "troupe chaos".
+// contain bench/chaos, for the command "troupe chaos", and cmd/embedded with its disk in memory, for "troupe dev".
 func TestReleasedProgramExcludesPackagesForTests(t *testing.T) {
 	imports := listImports(t)
 	included := map[string]bool{}
@@ -237,7 +237,7 @@ func TestReleasedProgramExcludesPackagesForTests(t *testing.T) {
 		}
 	}
 	include("cmd/troupe")
-	for _, name := range []string{"cmd/embedded", "cmd/markdown", "storage/crashfs", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual", "bench/testbed/volume"} {
+	for _, name := range []string{"cmd/markdown", "storage/faultfs", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/network", "bench/testbed/secured", "bench/testbed/inprocess", "bench/testbed/virtual", "bench/testbed/volume"} {
 		if _, exists := imports[name]; !exists || included[name] {
 			t.Errorf("package %s: exists = %v, part of cmd/troupe = %v; want true, false", name, exists, included[name])
 		}

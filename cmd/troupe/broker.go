@@ -155,8 +155,8 @@ var settingFlags = []string{
 	"first-user", "first-user-password-file",
 }
 
-// flagSettings returns the settings from flags. The settings of flags such as --listen come last, so they override --set.
-func flagSettings(cmd *cobra.Command, set []string) ([]config.Setting, error) {
+// parseSetFlags returns the settings in --set.
+func parseSetFlags(set []string) ([]config.Setting, error) {
 	var settings []config.Setting
 	for _, assignment := range set {
 		key, value, found := strings.Cut(assignment, "=")
@@ -165,6 +165,15 @@ func flagSettings(cmd *cobra.Command, set []string) ([]config.Setting, error) {
 			return nil, usagef("%s: write key=value, as in --set num.partitions=6", strings.TrimSpace("--set "+key))
 		}
 		settings = append(settings, config.Setting{Key: key, Value: value, Origin: "--set"})
+	}
+	return settings, nil
+}
+
+// flagSettings returns the settings from flags. The settings of flags such as --listen come last, so they override --set.
+func flagSettings(cmd *cobra.Command, set []string) ([]config.Setting, error) {
+	settings, err := parseSetFlags(set)
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range settingFlags {
 		flag := cmd.Flags().Lookup(name)

@@ -2,6 +2,7 @@
 //
 //	main.go                         root command, exit codes, signals
 //	broker.go                       troupe broker, which runs cmd/node
+//	dev*.go                         troupe dev, which runs cmd/embedded; dev_command.go runs the user's command
 //	cluster*.go                     troupe cluster
 //	backup*.go                      troupe backup; backup_place.go reaches backups without a cluster
 //	mirror*.go                      troupe mirror; mirror_source.go reads the client settings of the source
@@ -108,9 +109,12 @@ func run(args []string, std streams) int {
 		help(cmd, args)
 	})
 	err := cmp.Or(root.ExecuteContext(ctx), misused)
+	var command *commandError
 	switch {
 	case err == nil:
 		return exitDone
+	case errors.As(err, &command):
+		return endLike(command.state)
 	case errors.Is(err, errQuiet), errors.Is(err, syscall.EPIPE): // EPIPE: the program that reads stdout has ended, as head does
 		return exitFailed
 	}
@@ -197,7 +201,7 @@ It is one program: the broker, and the tools to use it from a shell.`,
 	root.SetHelpCommandGroupID(groupInspect)
 	version := newVersion()
 	root.AddCommand(
-		withHangups(newBroker(os.Environ())), newCluster(std), newBackup(std), newMirror(std),
+		withHangups(newBroker(os.Environ())), newDev(std), newCluster(std), newBackup(std), newMirror(std),
 		newTopic(std), newProduce(std), newConsume(std), newSchema(std),
 		newGroup(std), newShareGroup(std), newTransaction(std), newClient(),
 		newUser(std), newACL(std), newQuota(),
