@@ -76,6 +76,7 @@ func connect(ctx context.Context, address string) (net.Conn, error) {
 func buildBatch(w workload) (batch []byte, records int) {
 	value := make([]byte, w.valueBytes)
 	_, _ = rand.Read(value) // never fails
+	copy(value, w.valuePrefix)
 	at := time.Now().UnixMilli()
 	var b record.Builder
 	b.Reset(record.None, 0, false)

@@ -22,6 +22,7 @@
 //	backup        measures speed, memory and requests of backups and restores             backup.go
 //	tiering       measures reads, latency, new replicas and memory with tiered storage    tiering.go
 //	migration     measures first copy, lag and promotion of a mirror of Apache Kafka      mirror.go
+//	registry      measures failover, start and memory of the registry, and validation     registry.go
 //	kill          checks that a killed broker loses no acknowledged record                kill.go
 //	join          checks that brokers that start together form one cluster                join.go
 //	mutants       checks that the command troupe chaos finds deliberate bugs in Troupe    mutants.go
@@ -56,7 +57,7 @@ func main() {
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorMakerScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
 		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), mirrorScenario(),
-		smallScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		registryScenario(), smallScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

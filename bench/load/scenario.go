@@ -82,12 +82,13 @@ func (b *bench) newCluster(ctx context.Context, brokers int) (cfg testbed.Cluste
 }
 
 // withCluster starts a new cluster, and waits until the metadata log has all its voters. Then it calls measure, and removes the cluster.
-func (b *bench) withCluster(ctx context.Context, brokers int, measure func(c *testbed.Cluster) error) error {
+func (b *bench) withCluster(ctx context.Context, brokers int, measure func(c *testbed.Cluster) error, flags ...string) error {
 	cfg, err := b.newCluster(ctx, brokers)
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(cfg.Dir) //nolint:errcheck // a temporary directory
+	cfg.Flags = flags
 	c, err := testbed.StartCluster(ctx, cfg)
 	if err != nil {
 		return err

@@ -118,7 +118,7 @@ func writeToEach(ctx context.Context, s *system, w workload) error {
 	defer client.Close()
 	records := make([]*kgo.Record, w.partitions)
 	for n := range records {
-		records[n] = &kgo.Record{Topic: w.topic, Partition: int32(n), Value: []byte("first")}
+		records[n] = &kgo.Record{Topic: w.topic, Partition: int32(n), Value: []byte(w.valuePrefix + "first")}
 	}
 	if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
 		return fmt.Errorf("write to each partition: %w", err)

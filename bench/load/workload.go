@@ -24,6 +24,8 @@ type workload struct {
 	rate       int           // records per second, if records are sent at a fixed rate
 	duration   time.Duration // duration of a load at a fixed rate
 	oldBytes   int64         // total size of the records that sampleOldRecords writes before it measures
+
+	valuePrefix string // first bytes of each value that sendBatches writes
 }
 
 func defaultWorkload() workload {
