@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,6 +120,7 @@ func (r *reader) run() {
 
 // catchUp reads up to the high watermark.
 func (r *reader) catchUp(state *reading) error {
+	var spare []byte // memory of the previous piece
 	for !r.Sys.IsEnding() {
 		image := r.Sys.Image.Load()
 		registry := image.Registry()
@@ -133,10 +135,11 @@ func (r *reader) catchUp(state *reading) error {
 			return nil
 		}
 		// The epoch and the lineage are from one image. So the leader refuses the request after an unclean election that the image lacks.
-		piece, err := r.read(partition.Leader, &wire.ReadSchemas{Topic: registry.Topic, Epoch: partition.LeaderEpoch, From: state.end})
+		piece, err := r.read(partition.Leader, &wire.ReadSchemas{Topic: registry.Topic, Epoch: partition.LeaderEpoch, From: state.end}, spare)
 		if err != nil {
 			return err
 		}
+		spare = piece.Batches
 		if piece.End < state.end {
 			state.catalog = nil
 			continue
@@ -149,12 +152,12 @@ func (r *reader) catchUp(state *reading) error {
 	return wire.BrokerNotAvailable
 }
 
-func (r *reader) read(leader wire.BrokerID, q *wire.ReadSchemas) (*wire.SchemasRead, error) {
+func (r *reader) read(leader wire.BrokerID, q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead, error) {
 	switch leader {
 	case wire.NoBroker:
 		return nil, wire.LeaderNotAvailable
 	case r.Sys.Self:
-		return r.readHere(q)
+		return r.readHere(q, spare)
 	}
 	ctx, cancel := context.WithTimeout(r.Sys.Lost(), pieceTimeout)
 	defer cancel()
@@ -162,7 +165,8 @@ func (r *reader) read(leader wire.BrokerID, q *wire.ReadSchemas) (*wire.SchemasR
 }
 
 // readHere answers as the leader. Unlike a fetch, ListOffsets fails until a new leader knows all that its predecessor has committed.
-func (r *reader) readHere(q *wire.ReadSchemas) (*wire.SchemasRead, error) {
+// The answer may use the memory of spare.
+func (r *reader) readHere(q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead, error) {
 	end := r.Partitions.ListOffsets(&wire.ListOffsets{Topic: q.Topic, CurrentEpoch: q.Epoch, Timestamp: wire.LatestTimestamp})
 	answer := &wire.SchemasRead{End: end.Offset}
 	if end.Err != nil || q.From >= end.Offset {
@@ -183,7 +187,7 @@ func (r *reader) readHere(q *wire.ReadSchemas) (*wire.SchemasRead, error) {
 	case fetched.Err != nil || fetched.Records.Length == 0:
 		return answer, fetched.Err
 	}
-	answer.Batches = make([]byte, fetched.Records.Length)
+	answer.Batches = slices.Grow(spare[:0], fetched.Records.Length)[:fetched.Records.Length]
 	return answer, fetched.Records.ReadInto(answer.Batches)
 }
 

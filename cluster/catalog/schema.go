@@ -46,9 +46,12 @@ func (g GUID) String() string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", g[:4], g[4:6], g[6:8], g[8:10], g[10:])
 }
 
+// usualTextBytes is the size up to which a text is hashed on the stack. Copies on the heap raise the memory of a broker that loads its catalog.
+const usualTextBytes = 8 << 10
+
 // guidOf computes a GUID as Confluent's registry does for a schema without metadata and rules.
 func guidOf(s wire.SchemaText) GUID {
-	hashed := []byte(s.Text)
+	hashed := append(make([]byte, 0, usualTextBytes), s.Text...)
 	for _, r := range s.References {
 		hashed = binary.BigEndian.AppendUint32(append(hashed, r.Name+r.Subject...), uint32(r.Version))
 	}
@@ -60,7 +63,7 @@ type digest [sha256.Size]byte
 
 func digestOf(s wire.SchemaText) digest {
 	references := slices.SortedFunc(slices.Values(s.References), func(a, b wire.SchemaReference) int { return strings.Compare(a.Name, b.Name) })
-	hashed := fmt.Appendf(nil, "%q%d", s.Format, len(references))
+	hashed := fmt.Appendf(make([]byte, 0, usualTextBytes), "%q%d", s.Format, len(references))
 	for _, r := range references {
 		hashed = fmt.Appendf(hashed, "%q%q%d", r.Name, r.Subject, r.Version)
 	}
