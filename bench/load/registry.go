@@ -127,7 +127,7 @@ func importVersions(ctx context.Context, c *testbed.Cluster, n int) error {
 	return err
 }
 
-// restartRegistry restarts a broker five times, and asks for an id, for which the broker loads all schemas. It returns the times from the start
+// restartRegistry restarts a broker five times, and asks for an id, which waits for all schemas. It returns the times from the start
 // to the answer, and the largest growth of resident memory during the request, in bytes.
 func restartRegistry(ctx context.Context, m *testbed.Member, id int) (took []time.Duration, grown int64, _ error) {
 	for range 5 {
