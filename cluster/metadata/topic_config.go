@@ -140,24 +140,13 @@ func (d *topicDefaults) with(t *topic) TopicConfig {
 	return c
 }
 
-// set changes the field that belongs to a key. The value must be valid. The key internal.segment.bytes has priority over
-// segment.bytes. Keys are set in alphabetical order, so set gets internal.segment.bytes first, and then ignores segment.bytes.
+// set changes the field that belongs to a key. The value must be valid.
 func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	number := func() int64 { n, _ := strconv.ParseInt(value, 10, 64); return n }
 	yes := func() bool { v, _ := settings.ParseBool(value); return v }
 	switch key {
 	case "retention.ms":
 		c.RetentionAge = durationOrForever(number())
-	case "retention.bytes":
-		c.RetentionBytes = number()
-	case "segment.bytes":
-		if !c.internalSegment {
-			c.SegmentBytes = int(number())
-		}
-	case "internal.segment.bytes":
-		c.SegmentBytes, c.internalSegment = int(number()), true
-	case "index.interval.bytes":
-		c.IndexIntervalBytes = int(number())
 	case "min.insync.replicas":
 		c.MinISR = int(number())
 	case "unclean.leader.election.enable":
@@ -193,8 +182,26 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	default:
 		n := number()
 		levels.set(key, int(n))
+		c.setLogSize(key, n)
 		c.setTimeLimit(key, n)
 		c.tierLimits.set(key, n)
+	}
+}
+
+// setLogSize changes the field that belongs to a key, if the key is a size in the log. The key internal.segment.bytes has priority over
+// segment.bytes. Keys are set in alphabetical order, so internal.segment.bytes comes first.
+func (c *TopicConfig) setLogSize(key string, bytes int64) {
+	switch key {
+	case "retention.bytes":
+		c.RetentionBytes = bytes
+	case "segment.bytes":
+		if !c.internalSegment {
+			c.SegmentBytes = int(bytes)
+		}
+	case "internal.segment.bytes":
+		c.SegmentBytes, c.internalSegment = int(bytes), true
+	case "index.interval.bytes":
+		c.IndexIntervalBytes = int(bytes)
 	}
 }
 

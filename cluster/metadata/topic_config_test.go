@@ -91,11 +91,12 @@ func TestEveryKeyWithAnEffectChangesTheTopicConfig(t *testing.T) {
 	// The durability is fixed when the topic is created, and remote.log.delete.on.disable only allows a change. The lists of
 	// throttled replicas are no part of TopicConfig: throttles_test.go tests them.
 	without := []string{settings.KeyDeleteOnDisable, "durability", settings.KeyLeaderReplicas, settings.KeyFollowerReplicas}
+	without = append(without, settings.KeyKeySubjects, settings.KeyValueSubjects) // they accept only one strategy
 	other := map[string]string{
 		"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.1",
 		"compression.type": "snappy", "message.timestamp.type": "LogAppendTime", "unclean.leader.election.enable": "true",
 		"errors.deadletterqueue.group.enable": "true", "message.decompression.check.enable": "true",
-		settings.KeyTiered: "true", settings.KeyCopyDisabled: "true",
+		settings.KeyTiered: "true", settings.KeyCopyDisabled: "true", settings.KeyValidateKeys: "true", settings.KeyValidateValues: "true",
 	}
 	for _, k := range settings.TopicKeys() {
 		if k.Effect == settings.NoEffect || slices.Contains(without, k.Name) {
