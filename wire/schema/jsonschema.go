@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
+	"github.com/dlclark/regexp2"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
@@ -41,6 +44,7 @@ func (s *jsonSchema) compile() (_ *jsonschema.Schema, err error) {
 	compiler := jsonschema.NewCompiler()
 	compiler.DefaultDraft(jsonschema.Draft7) // as in Confluent's serializers
 	compiler.UseLoader(&jsonLoader{files: s.files})
+	compiler.UseRegexpEngine(compilePattern)
 	compiler.AssertVocabs()
 	compiler.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL:     "schema:///steps",
@@ -58,6 +62,31 @@ func (s *jsonSchema) Validate(*jsonschema.ValidatorContext, any) {
 	if s.steps--; s.steps < 0 {
 		panic(errTooHard)
 	}
+}
+
+// compilePattern prefers Go's engine, which needs linear time, but has neither lookaround nor backreferences.
+func compilePattern(pattern string) (jsonschema.Regexp, error) {
+	if linear, err := regexp.Compile(pattern); err == nil {
+		return linear, nil
+	}
+	compiled, err := regexp2.Compile(pattern, regexp2.ECMAScript|regexp2.Unicode)
+	if err != nil {
+		return nil, err
+	}
+	compiled.MatchTimeout = time.Second
+	return backtracking{compiled}, nil
+}
+
+// backtracking is a pattern that can take exponential time.
+type backtracking struct{ *regexp2.Regexp }
+
+// MatchString implements jsonschema.Regexp. After the timeout, it stops the validation as Validate does.
+func (b backtracking) MatchString(text string) bool {
+	matches, err := b.Regexp.MatchString(text)
+	if err != nil {
+		panic(errTooHard)
+	}
+	return matches
 }
 
 // jsonLoader resolves each $ref among the given files. It replaces the loader of the library, which reads from disk.

@@ -87,6 +87,19 @@ func TestJSONSchemaValidatesOnlyWhenEncoding(t *testing.T) {
 	}
 }
 
+func TestJSONSchemaPatternMayLookAhead(t *testing.T) {
+	s := mustParse(t, "a.json", `{"pattern":"^(?!test)\\p{L}+$"}`)
+	mustEncode(t, s, `"order"`)
+	_, err := s.Encode(nil, []byte(`"tester"`))
+	wantError(t, "excluded prefix", err, "does not match pattern")
+}
+
+func TestJSONSchemaWithExponentialPatternIsStopped(t *testing.T) {
+	slow.Test(t)
+	_, err := mustParse(t, "a.json", `{"pattern":"^(?=a)(a|aa)+$"}`).Encode(nil, []byte(`"`+strings.Repeat("a", 200)+`b"`))
+	wantError(t, "pattern", err, "too many steps")
+}
+
 func TestJSONSchemaWithExponentialValidationIsStopped(t *testing.T) {
 	slow.Test(t)
 	for _, draft := range []string{"http://json-schema.org/draft-07/schema#", "https://json-schema.org/draft/2020-12/schema"} {
