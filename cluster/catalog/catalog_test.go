@@ -291,6 +291,18 @@ func TestOneTextInTwoFormatsHasTwoGUIDs(t *testing.T) {
 	}
 }
 
+func TestPermanentDeletionOfSubjectHasALimit(t *testing.T) {
+	r := load(t)
+	for n := 1; n <= 10_001; n++ {
+		r.Apply(foreign("s", n, n, `"int"`, ""))
+	}
+	r.do(drop("s", 0))
+	if _, err := r.try(erase("s", 0)); catalog.CodeOf(err) != catalog.TooLarge {
+		t.Fatalf("error for 10,001 versions = %v, want the code %d", err, catalog.TooLarge)
+	}
+	r.do(erase("s", 1), erase("s", 0))
+}
+
 func TestSecondDecisionParsesNothing(t *testing.T) {
 	r, q, turns := load(t), add("s", avro("c?")), 0
 	r.do(level("", "FULL_TRANSITIVE"), add("s", avro("a?")), add("s", avro("b?")))

@@ -6,6 +6,9 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
+// maxErased limits the versions of one permanent deletion, since its batch must fit into a message between brokers.
+const maxErased = 10_000
+
 func (c *Catalog) deleteVersion(q *wire.ChangeSchemas) (Decision, error) {
 	v, err := c.Version(q.Subject, q.Version, q.Permanent || q.Version != Latest)
 	switch {
@@ -27,6 +30,8 @@ func (c *Catalog) deleteSubject(q *wire.ChangeSchemas) (Decision, error) {
 	switch live := listed(c, c.subjects, q.Subject, false); {
 	case q.Permanent && len(live) > 0:
 		return Decision{}, Errorf(SubjectNotDeleted, "%s must be soft-deleted first", describe(q.Subject))
+	case q.Permanent && len(all) > maxErased:
+		return Decision{}, Errorf(TooLarge, "%s has more than %d versions: first delete single versions permanently", describe(q.Subject), maxErased)
 	case q.Permanent:
 		return c.deleteVersions(q, all, Record{})
 	case len(live) == 0:

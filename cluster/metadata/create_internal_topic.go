@@ -47,8 +47,8 @@ var internalTopicKeys = map[string]internalKeys{
 	},
 	wire.SchemasTopic: {
 		factor: "offsets.topic.replication.factor", segmentBytes: "offsets.topic.segment.bytes",
-		// A batch of the registry can have a few MB, and must fit into a segment.
-		configs: []Setting{{"segment.bytes", "67108864"}, {"unclean.leader.election.enable", "false"}},
+		// A batch of the registry can have a few MB, and must fit into a segment. A schema must be as durable as the records of any topic.
+		configs: []Setting{{settings.KeyDurability, "fsync"}, {"segment.bytes", "67108864"}, {"unclean.leader.election.enable", "false"}},
 	},
 }
 
