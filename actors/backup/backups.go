@@ -52,6 +52,8 @@ type Config struct {
 	Partitions *replica.Partitions
 	Tiers      *tier.Tiers
 	Twins      *twin.Guard
+	// SourceEnd asks the source of a mirrored partition for its high watermark.
+	SourceEnd func(context.Context, wire.TopicPartition) (wire.Offset, error)
 	// Hold holds or releases the coordinators of transactions on this broker.
 	Hold   func(context.Context, *wire.HoldTransactions) *wire.HeldTransactions
 	Static map[string]string // the broker's own configuration

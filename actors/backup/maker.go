@@ -103,7 +103,7 @@ func (m *maker) attempt(ctx context.Context) (*archive.Manifest, error) {
 	c := &cut{maker: m, id: rand.Uint64(), image: m.Sys.Image.Load(), ends: make(map[wire.BrokerID][]partitionEnd)}
 	c.patterns = slices.Concat(m.order.Exclude, c.image.BackupExclusions())
 	defer c.abandon()
-	for _, step := range []func(context.Context) error{c.findUploaded, c.take, c.findSavedEpochs} {
+	for _, step := range []func(context.Context) error{c.findUploaded, c.take, c.awaitMirroredSchemas, c.findSavedEpochs} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}
@@ -219,7 +219,7 @@ func copyError(broker wire.BrokerID, outcome error) error {
 // describe returns the manifest of a cut whose records are copied.
 func (m *maker) describe(c *cut) (manifest *archive.Manifest, err error) {
 	saved, users := c.image.Save(c.omits)
-	manifest = &archive.Manifest{Backup: wire.Backup{Time: c.time}, Metadata: saved.Encode(), Logs: m.logs}
+	manifest = &archive.Manifest{Backup: wire.Backup{Time: c.time}, Metadata: saved.Encode(), Logs: m.logs, SchemasCaughtUp: c.schemasCaughtUp}
 	for _, t := range saved.Topics {
 		if wire.IsInternalTopic(t.Name) {
 			continue

@@ -25,6 +25,8 @@ type cut struct {
 	unavailable map[string]bool // excluded topics that have a partition without a leader; the cut has none of their ends
 
 	uploaded map[wire.TopicPartition]*uploaded // the tiers that are in the store of the backup
+
+	schemasCaughtUp bool // see archive.Manifest
 }
 
 type partitionEnd struct {

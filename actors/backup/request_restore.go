@@ -39,7 +39,7 @@ func (b *Backups) Restore(ctx context.Context, q wire.RestoreBackup) (wire.Begun
 		notes := append([]string{"this backup has been restored already, so nothing is changed"}, notesOnRepetition(&last, &order)...)
 		return wire.BegunRestore{Number: last.Number, Backup: m.Backup, Notes: notes}, nil
 	}
-	onSchemas := notesOnSchemas(image, &m.Backup, saved, &order)
+	onSchemas := notesOnSchemas(image, m, saved, &order)
 	if err := b.prepare(m, saved, &order); err != nil {
 		return wire.BegunRestore{}, refusal(err)
 	}

@@ -124,15 +124,15 @@ func (l topicList) notesOnExpiry(hold, age time.Duration, offsets bool) (notes [
 }
 
 // notesOnSchemas says why restored records may not find their schemas. It needs all topics of the backup.
-func notesOnSchemas(image *metadata.Local, b *wire.Backup, saved *metadata.Saved, order *metadata.BeginRestore) []string {
+func notesOnSchemas(image *metadata.Local, m *archive.Manifest, saved *metadata.Saved, order *metadata.BeginRestore) []string {
 	var schemas wire.TopicID
 	if i := slices.IndexFunc(saved.Topics, func(t metadata.SavedTopic) bool { return t.Name == wire.SchemasTopic }); i >= 0 {
 		schemas = saved.Topics[i].ID
 	}
 	otherRegistry := schemas != image.Registry().Topic && (!schemas.IsZero() || order.Cluster != image.ClusterID())
 	switch {
-	case order.Topic == "" && slices.Contains(strings.Split(b.MirroredNames, ","), wire.SchemasTopic):
-		return []string{"the newest records may lack their schemas, because a mirror was copying _schemas"}
+	case order.Topic == "" && !m.SchemasCaughtUp && slices.Contains(strings.Split(m.MirroredNames, ","), wire.SchemasTopic):
+		return []string{"the newest records may lack their schemas, because the mirror of _schemas may have been behind its source"}
 	case order.Topic != "" && order.Topic != wire.SchemasTopic && otherRegistry:
 		return []string{fmt.Sprintf("schema ids in the records of %s are from another registry: here they may be unknown, or mean other schemas", order.As)}
 	}

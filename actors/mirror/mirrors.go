@@ -136,6 +136,32 @@ func (ms *Mirrors) checkRestart(ctx context.Context, m *mirror.Mirror, topics []
 	return nil
 }
 
+// SourceEnd asks the source of a mirrored partition for its high watermark.
+func (ms *Mirrors) SourceEnd(ctx context.Context, tp wire.TopicPartition) (wire.Offset, error) {
+	image := ms.Sys.Image.Load()
+	t, _ := image.TopicByID(tp.Topic)
+	local := image.Mirrored(tp.Topic)
+	if !local.ReadOnly() {
+		return wire.NoOffset, errors.New("the topic follows no mirror")
+	}
+	source, err := ms.source(local.Mirror)
+	if err != nil {
+		return wire.NoOffset, err
+	}
+	s, err := source.Survey(ctx, func(topic string) bool { return topic == t.Name }, true)
+	if err != nil {
+		return wire.NoOffset, err
+	}
+	switch found, err := s.Find(t.Name, local.SourceID); {
+	case err != nil:
+		return wire.NoOffset, err
+	case int(tp.Partition) >= len(found.Partitions):
+		return wire.NoOffset, wire.UnknownTopicOrPartition
+	default:
+		return found.Partitions[tp.Partition].End, found.Partitions[tp.Partition].Err
+	}
+}
+
 // surveyNow asks the source for topics while an operator waits.
 func (ms *Mirrors) surveyNow(ctx context.Context, m *mirror.Mirror, selects func(string) bool) (*mirror.Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, sourcePatience)

@@ -28,6 +28,9 @@ type Manifest struct {
 	Metadata []byte // topics, settings, ACLs and quotas, as package metadata encodes them
 	Secrets  []byte // users, after Seal; nil if the backup has none
 	Logs     Logs
+
+	// SchemasCaughtUp means that _schemas was mirrored, and has all that its source had at the time of the backup.
+	SchemasCaughtUp bool
 }
 
 // Logs has the partitions of a backup.
@@ -80,6 +83,8 @@ type body struct {
 	Secrets  []byte      `msgpack:"secrets"`
 	Objects  []string    `msgpack:"objects"`
 	Logs     []storedLog `msgpack:"logs"`
+
+	SchemasCaughtUp bool `msgpack:"schemas_caught_up,omitempty"`
 }
 
 type storedLog struct {
@@ -105,7 +110,7 @@ func (m *Manifest) encode() ([]byte, error) {
 		m.ID, m.ClusterID, m.Time.UnixMilli(), uint32(m.Topics), uint32(m.Partitions), uint32(m.ExcludedTopics),
 		m.Bytes, m.CopiedBytes, uint32(m.Users), uint32(m.UsersLeftOut), uint32(m.MirroredTopics), m.MirroredNames,
 	}
-	b := body{Metadata: m.Metadata, Secrets: m.Secrets}
+	b := body{Metadata: m.Metadata, Secrets: m.Secrets, SchemasCaughtUp: m.SchemasCaughtUp}
 	numbers := make(map[string]uint32)
 	for _, tp := range m.Logs.sorted() {
 		log := m.Logs[tp]
@@ -194,7 +199,7 @@ func readManifest(r io.Reader, ref Ref) (*Manifest, error) {
 	if err := readSection(r, ref.manifest(), &b); err != nil {
 		return nil, err
 	}
-	m := &Manifest{Backup: described, Metadata: b.Metadata, Secrets: b.Secrets, Logs: make(Logs, len(b.Logs))}
+	m := &Manifest{Backup: described, Metadata: b.Metadata, Secrets: b.Secrets, Logs: make(Logs, len(b.Logs)), SchemasCaughtUp: b.SchemasCaughtUp}
 	for _, stored := range b.Logs {
 		log := Log{Start: stored.Start, End: stored.End}
 		for _, p := range stored.Pieces {
