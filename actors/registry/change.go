@@ -22,6 +22,7 @@ func (r *Registry) Change(ctx context.Context, q *wire.ChangeSchemas) (wire.Sche
 	examiner := r.Examiner(ctx)
 	// A second deletion could hit another version than the first.
 	repeatable := q.Action != wire.SchemaDeleteVersion && q.Action != wire.SchemaDeleteSubject
+	var cause error
 	for {
 		answer, err := r.tryChange(ctx, q, examiner)
 		if err == nil && answer.Code != 0 {
@@ -30,9 +31,12 @@ func (r *Registry) Change(ctx context.Context, q *wire.ChangeSchemas) (wire.Sche
 		if err == nil {
 			return *answer, nil
 		}
+		if cause == nil || ctx.Err() == nil { // an attempt that the deadline has ended tells nothing about the cause
+			cause = err
+		}
 		again := catalog.CodeOf(err) == 0 && (repeatable || wire.Code(err) == wire.NotCoordinator)
 		if !again || !r.Sys.Pause(ctx, retryPause) {
-			return wire.SchemasChanged{}, unavailable(err)
+			return wire.SchemasChanged{}, unavailable(cause)
 		}
 	}
 }
@@ -86,7 +90,7 @@ func (r *Registry) changeHere(ctx context.Context, q *wire.ChangeSchemas, examin
 // decide decides on a catalog that has the whole log of this leader. The caller holds r.writing, so the log does not grow.
 func (r *Registry) decide(ctx context.Context, q *wire.ChangeSchemas, examiner *catalog.Examiner) (state reading, d catalog.Decision, err error) {
 	if state, err = r.reader.sync(ctx); err != nil {
-		return state, d, errNotDecided
+		return state, d, wire.Errorf(wire.NotCoordinator, "its leader cannot read it: %v", err)
 	}
 	now, view := r.Sys.Image.Load().Registry(), r.Partitions.View(state.topic, 0)
 	mayWrite := now.Owned && now.ReadOnly == nil && originOf(now) == state.origin

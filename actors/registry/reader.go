@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/troupe-mq/troupe/actors/coordinator"
 	"github.com/troupe-mq/troupe/cluster/catalog"
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -20,10 +22,10 @@ const (
 	pieceBytes   = 1 << 20         // size of the pieces in which the log is read
 	pieceTimeout = 3 * time.Second // after it, the reader looks for another leader
 	maxOpenBatch = 64 << 20        // bytes of a decompressed batch; a foreign registry may compress
-	// maxAbsence is how long the reader may be without the leader. After that it reads the log again, because compaction may have removed
-	// tombstones that it has not seen.
-	maxAbsence = 10 * time.Minute
+	maxDiskReads = 8               // at the same time, including those that hang
 )
+
+var errSlowDisk = wire.Errorf(wire.RequestTimedOut, "the disk of its leader is slow, or hangs")
 
 // reader applies the committed records of _schemas to this broker's catalog. One goroutine reads in rounds, each up to the high watermark.
 // A round begins after pollInterval, or when a request waits for it.
@@ -34,6 +36,7 @@ type reader struct {
 	wanted   chan struct{}           // has an element if a request waits for the next round
 	next     atomic.Pointer[round]   // the round that has not begun yet
 	complete atomic.Pointer[reading] // result of the last successful round
+	disk     *semaphore.Weighted     // counts the reads of this broker's replica
 }
 
 type round struct {
@@ -57,11 +60,14 @@ type reading struct {
 	catalog *catalog.Catalog
 	end     wire.Offset      // the catalog has all records below it
 	epoch   wire.LeaderEpoch // of the leader that has answered last
-	at      time.Time        // of that answer
+	resumed bool             // the catalog has records of an earlier round
+	// outrun means that compaction has since removed records before the reader has seen them. One of them may have been a tombstone, so the
+	// reader begins again.
+	outrun bool
 }
 
 func newReader(cfg Config) *reader {
-	r := &reader{Config: cfg, wanted: make(chan struct{}, 1)}
+	r := &reader{Config: cfg, wanted: make(chan struct{}, 1), disk: semaphore.NewWeighted(maxDiskReads)}
 	r.next.Store(&round{done: make(chan struct{})})
 	return r
 }
@@ -109,6 +115,7 @@ func (r *reader) run() {
 			current.result = state
 			r.complete.Store(&current.result)
 		}
+		state.resumed = state.end > 0
 		close(current.done)
 		select {
 		case <-r.wanted:
@@ -127,8 +134,8 @@ func (r *reader) catchUp(state *reading) error {
 		if registry.Unreadable != nil {
 			return refusal(catalog.StoreError, registry.Unreadable)
 		}
-		if state.catalog == nil || state.origin != originOf(registry) || r.Sys.Now().Sub(state.at) > maxAbsence {
-			*state = reading{origin: originOf(registry), catalog: catalog.New(), at: r.Sys.Now()}
+		if state.catalog == nil || state.outrun || state.origin != originOf(registry) {
+			*state = reading{origin: originOf(registry), catalog: catalog.New()}
 		}
 		partition, exists := image.Partition(registry.Topic, 0)
 		if !exists {
@@ -144,34 +151,58 @@ func (r *reader) catchUp(state *reading) error {
 			state.catalog = nil
 			continue
 		}
-		state.epoch, state.at = partition.LeaderEpoch, r.Sys.Now()
-		if err := state.apply(piece); err != nil || state.end >= piece.End {
+		if err := state.apply(piece); err != nil {
 			return err
+		}
+		if state.end >= piece.End && !state.outrun {
+			state.epoch = partition.LeaderEpoch
+			return nil
 		}
 	}
 	return wire.BrokerNotAvailable
 }
 
 func (r *reader) read(leader wire.BrokerID, q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead, error) {
+	ctx, cancel := context.WithTimeout(r.Sys.Lost(), pieceTimeout)
+	defer cancel()
 	switch leader {
 	case wire.NoBroker:
 		return nil, wire.LeaderNotAvailable
 	case r.Sys.Self:
-		return r.readHere(q, spare)
+		return r.readHere(ctx, q, spare)
 	}
-	ctx, cancel := context.WithTimeout(r.Sys.Lost(), pieceTimeout)
-	defer cancel()
 	return coordinator.Forward(ctx, r.Sys, leader, wire.KindReadSchemas, q, new(wire.SchemasRead))
 }
 
 // readHere answers as the leader. Unlike a fetch, ListOffsets fails until a new leader knows all that its predecessor has committed.
-// The answer may use the memory of spare.
-func (r *reader) readHere(q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead, error) {
+// The answer may use the memory of spare. After an error, a slow read may still write to it.
+func (r *reader) readHere(ctx context.Context, q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead, error) {
 	end := r.Partitions.ListOffsets(&wire.ListOffsets{Topic: q.Topic, CurrentEpoch: q.Epoch, Timestamp: wire.LatestTimestamp})
 	answer := &wire.SchemasRead{End: end.Offset}
 	if end.Err != nil || q.From >= end.Offset {
 		return answer, end.Err
 	}
+	// A disk that hangs must not keep the reader from the next leader.
+	if r.disk.Acquire(ctx, 1) != nil {
+		return nil, errSlowDisk
+	}
+	done := make(chan error, 1)
+	r.Sys.Go(func() {
+		defer r.disk.Release(1)
+		var err error
+		answer.Batches, err = r.fetch(q, spare)
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return answer, err
+	case <-ctx.Done():
+		return nil, errSlowDisk
+	}
+}
+
+// fetch reads a piece from this broker's replica.
+func (r *reader) fetch(q *wire.ReadSchemas, spare []byte) ([]byte, error) {
 	view := r.Partitions.View(q.Topic, 0)
 	if view == nil {
 		return nil, wire.NotLeaderOrFollower
@@ -185,16 +216,16 @@ func (r *reader) readHere(q *wire.ReadSchemas, spare []byte) (*wire.SchemasRead,
 	case fetched.Pending != nil:
 		return nil, wire.OffsetNotAvailable
 	case fetched.Err != nil || fetched.Records.Length == 0:
-		return answer, fetched.Err
+		return nil, fetched.Err
 	}
-	answer.Batches = slices.Grow(spare[:0], fetched.Records.Length)[:fetched.Records.Length]
-	return answer, fetched.Records.ReadInto(answer.Batches)
+	batches := slices.Grow(spare[:0], fetched.Records.Length)[:fetched.Records.Length]
+	return batches, fetched.Records.ReadInto(batches)
 }
 
 // apply adds the whole batches of a piece to the catalog.
 func (s *reading) apply(piece *wire.SchemasRead) error {
 	if len(piece.Batches) == 0 {
-		s.end = piece.End
+		s.advance(piece.End, 0)
 	}
 	for rest, began := piece.Batches, s.end; len(rest) > 0; {
 		head, batch, after, err := record.Next(rest)
@@ -207,9 +238,16 @@ func (s *reading) apply(piece *wire.SchemasRead) error {
 		if err != nil {
 			return fmt.Errorf("read at offset %d: %w", s.end, err)
 		}
-		rest, s.end = after, head.NextOffset()
+		s.advance(head.NextOffset(), head.Count)
+		rest = after
 	}
 	return nil
+}
+
+// advance moves the end past the given number of records.
+func (s *reading) advance(end wire.Offset, records int32) {
+	s.outrun = s.outrun || s.resumed && end > s.end+wire.Offset(records)
+	s.end = end
 }
 
 func (s *reading) applyBatch(batch []byte) error {

@@ -61,8 +61,8 @@ const (
 func New(cfg Config) *Registry {
 	r := &Registry{Config: cfg, examining: semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/4))), writing: semaphore.NewWeighted(1)}
 	r.reader, r.validation.registry = newReader(cfg), r
-	cfg.Sys.Forwards.Handle(wire.KindReadSchemas, system.Answering(func(_ context.Context, q *wire.ReadSchemas) (wire.Message, error) {
-		return r.reader.readHere(q, nil)
+	cfg.Sys.Forwards.Handle(wire.KindReadSchemas, system.Answering(func(ctx context.Context, q *wire.ReadSchemas) (wire.Message, error) {
+		return r.reader.readHere(ctx, q, nil)
 	}))
 	cfg.Sys.Forwards.Handle(wire.KindChangeSchemas, system.Answering(func(ctx context.Context, q *wire.ChangeSchemas) (wire.Message, error) {
 		return r.changeHere(ctx, q, r.Examiner(ctx))

@@ -13,19 +13,16 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// schemaSite is a cluster with the built-in registry. Its backups exclude the topics _*.
+// schemaSite is a cluster with the built-in registry.
 type schemaSite struct {
 	*virtual.Cluster
 	admin    *client.Client
 	registry *registry.Registry
 }
 
+// newSchemaSite starts a single broker, whose backups exclude the topics _*.
 func newSchemaSite(w *virtual.World) schemaSite {
-	c := w.NewCluster(1, map[string]string{"backup.url": "file:///schemas", "backup.exclude.topics": "_*"})
-	b := c.Brokers[0]
-	b.Config.Static["schema.registry.listen"] = b.Host + ":8081"
-	c.Found()
-	return schemaSite{c, w.Connect(b), b.Node().Broker().Registry()}
+	return newSchemaCluster(w, 1, map[string]string{"backup.url": "file:///schemas", "backup.exclude.topics": "_*"})
 }
 
 // tryRegister registers a schema that only this subject has.
@@ -94,6 +91,18 @@ func (s schemaSite) laterStatus() client.MirrorStatus {
 	return all[0]
 }
 
+func (s schemaSite) backUp() (backup client.Backup) {
+	s.T.Helper()
+	s.Must("back up", func(ctx context.Context) error {
+		number, err := s.admin.BeginBackup(ctx, client.NewBackup{})
+		if err == nil {
+			backup, err = s.admin.AwaitBackup(ctx, number, nil)
+		}
+		return err
+	})
+	return backup
+}
+
 func (s schemaSite) restore(r client.NewRestore) (notes []string) {
 	s.T.Helper()
 	s.Must("restore", func(ctx context.Context) error {
@@ -136,14 +145,7 @@ func TestRestoredRegistryHasTheSchemasAndReusesNoLostID(t *testing.T) {
 		original, restored, other := newSchemaSite(w), newSchemaSite(w), newSchemaSite(w)
 		w.Must("create a topic", original.createOrders)
 		saved := original.register("saved")
-		var backup client.Backup
-		w.Must("back up", func(ctx context.Context) error {
-			number, err := original.admin.BeginBackup(ctx, client.NewBackup{})
-			if err == nil {
-				backup, err = original.admin.AwaitBackup(ctx, number, nil)
-			}
-			return err
-		})
+		backup := original.backUp()
 		lost := original.register("lost")
 
 		w.Must("read before the restore", func(ctx context.Context) error { _, err := restored.registry.Read(ctx); return err })
