@@ -83,12 +83,6 @@ func (r *reader) known() *catalog.Catalog {
 
 // sync returns the result of a round that begins after the call.
 func (r *reader) sync(ctx context.Context) (reading, error) {
-	if state := r.Sys.Image.Load().Registry(); state.Unreadable == nil && state.Topic == (wire.TopicID{}) {
-		// Another broker may just have created the topic. The answer to any command brings this broker's image up to date.
-		if _, err := r.Controller.Ask(ctx, metadata.FinishUpgrade{DryRun: true}); err != nil {
-			return reading{}, err
-		}
-	}
 	awaited := r.next.Load()
 	r.start.Do(func() { r.Sys.Go(r.run) })
 	select {

@@ -29,6 +29,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/replica"
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/catalog"
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -53,7 +54,7 @@ type Registry struct {
 
 const (
 	retryPause = 25 * time.Millisecond
-	// knownPatience is how long ReadKnown waits for the leader.
+	// knownPatience is how long a read waits for an answer that it can do without.
 	knownPatience = 250 * time.Millisecond
 )
 
@@ -78,7 +79,35 @@ func (r *Registry) Enabled() bool { return r.Sys.Image.Load().Registry().Enabled
 func (r *Registry) Known() *catalog.Catalog { return r.reader.known() }
 
 // Read returns a catalog with all changes that were acknowledged before the call. It waits for a leader, at most for system.CallTimeout.
+// If the controller does not answer quickly, Read trusts the leader that this broker knows, as a consumer does.
 func (r *Registry) Read(ctx context.Context) (*catalog.Catalog, error) {
+	if r.Sys.Image.Load().Registry().Topic == (wire.TopicID{}) {
+		return r.readConfirmed(ctx)
+	}
+	quick, cancel := context.WithTimeout(ctx, knownPatience)
+	defer cancel()
+	_ = r.updateImage(quick)
+	return r.readFromLeader(ctx)
+}
+
+// readConfirmed is like Read, but fails without the controller. It precedes the answer that an id is unknown, which clients do not retry.
+func (r *Registry) readConfirmed(ctx context.Context) (*catalog.Catalog, error) {
+	ctx, cancel := context.WithTimeout(ctx, system.CallTimeout)
+	defer cancel()
+	if err := r.updateImage(ctx); err != nil {
+		return nil, catalog.Errorf(catalog.TimedOut, "the controller has not confirmed the leader of the topic %s: %v", wire.SchemasTopic, err)
+	}
+	return r.readFromLeader(ctx)
+}
+
+// updateImage waits until this broker's image is current. An older one may lack the topic, or name a leader that does not know of its
+// successor yet. The answer to any command waits for the image.
+func (r *Registry) updateImage(ctx context.Context) error {
+	_, err := r.Controller.Ask(ctx, metadata.FinishUpgrade{DryRun: true})
+	return err
+}
+
+func (r *Registry) readFromLeader(ctx context.Context) (*catalog.Catalog, error) {
 	ctx, cancel := context.WithTimeout(ctx, system.CallTimeout)
 	defer cancel()
 	var cause error
@@ -101,13 +130,11 @@ func (r *Registry) Read(ctx context.Context) (*catalog.Catalog, error) {
 func (r *Registry) ReadKnown(ctx context.Context, lookup func(*catalog.Catalog) error) error {
 	quick, cancel := context.WithTimeout(ctx, knownPatience)
 	defer cancel()
-	if state, err := r.reader.sync(quick); err == nil {
-		return lookup(state.catalog)
-	}
+	_, _ = r.reader.sync(quick)
 	if known := r.Known(); known != nil && lookup(known) == nil {
 		return nil
 	}
-	current, err := r.Read(ctx)
+	current, err := r.readConfirmed(ctx)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (v *validation) Current() (record.Subjects, error) {
 func (v *validation) read() (*catalog.Catalog, error) {
 	ctx, cancel := context.WithTimeout(v.registry.Sys.Lost(), validationPatience)
 	defer cancel()
-	return v.registry.Read(ctx)
+	return v.registry.readConfirmed(ctx)
 }
 
 // probe ends the outage as soon as the registry answers in time.

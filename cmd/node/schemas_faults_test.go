@@ -114,6 +114,24 @@ func TestBrokerThatLacksTheNewSchemasTopicFindsTheFirstID(t *testing.T) {
 	})
 }
 
+func TestLeaderThatHasNotLearnedOfItsSuccessorDeniesNoID(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		s := newSchemaCluster(w, 3, nil)
+		s.register("first")
+		s.place(3, 1, 2)
+		former := s.on(3)
+		time.Sleep(5 * time.Second)
+		heal := w.Network.Cut(s.Brokers[2].Host, virtual.AnyHost)
+		s.Must("move _schemas", func(ctx context.Context) error {
+			_, err := s.admin.Reassign(ctx, client.Reassignment{Topic: wire.SchemasTopic, Replicas: []wire.BrokerID{1, 2}})
+			return err
+		})
+		id := s.register("second")
+		time.AfterFunc(time.Second, heal)
+		former.expectID("on the former leader", id, 0)
+	})
+}
+
 func TestRegistryServesKnownIDsUntilAnUncleanElectionAndThenSkipsLostOnes(t *testing.T) {
 	virtual.Run(t, func(w *virtual.World) {
 		s := newSchemaCluster(w, 3, map[string]string{"offsets.topic.replication.factor": "2"})
