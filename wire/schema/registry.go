@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -276,6 +277,8 @@ func (r *Registry) explain(err error) error {
 			return outageError{describe("needs a valid user and password (%s)", status)}
 		case code == http.StatusForbidden: // the user may have access to other schemas
 			return describe("needs a valid user and password with access to this schema (%s)", status)
+		case code == http.StatusBadRequest && strings.Contains(string(answer.Raw), "HTTPS"): // as the servers of Go and nginx answer
+			return outageError{describe("needs TLS: begin its URL with https://")}
 		case code < http.StatusBadRequest:
 			return outageError{describe("redirects to another address (%s); use that address as its URL", status)}
 		case code == http.StatusTooManyRequests || code > http.StatusInternalServerError || answer.ErrorCode == codeNoLeader:
@@ -288,6 +291,12 @@ func (r *Registry) explain(err error) error {
 	}
 	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
 		return outageError{describe("does not answer within %v", r.timeout)}
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return outageError{describe("does not use TLS: begin its URL with http://")}
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && r.name != builtInName {
+		return outageError{describe("has a certificate of an unknown authority: name the authority's file in schema.registry.ssl.truststore.location")}
 	}
 	if failure, ok := errors.AsType[*url.Error](err); ok {
 		return outageError{describe("cannot be reached: %v", failure.Err)}

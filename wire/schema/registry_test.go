@@ -94,7 +94,9 @@ func TestRegistryUsesTLSAndNeverShowsPassword(t *testing.T) {
 		{URL: host, User: "ada", Password: "secret", TLS: trust}:   "<nil>",
 		{URL: broken + ", https://ada:secret@" + host, TLS: trust}: "<nil>",
 		{URL: "https://ada:secret,2@" + host, TLS: trust}:          "valid user and password",
-		{URL: "https://ada:secret@" + host}:                        "certificate",
+		{URL: "https://ada:secret@" + host}:                        "certificate of an unknown authority: name",
+		{URL: "http://" + host}:                                    "begin its URL with https://",
+		{URL: strings.TrimPrefix(broken, "http://"), TLS: trust}:   "begin its URL with http://",
 	} {
 		_, err := connect(t, config).ByID(t.Context(), id)
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "secret") {
