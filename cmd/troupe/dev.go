@@ -178,7 +178,7 @@ func (f *devFlags) config(ctx context.Context) (embedded.Config, error) {
 	log, errLog := newLogger(notesWriter(ctx), "text", f.logLevel)
 	dir, errDir := devDirectory(f.data)
 	topics, errTopics := parseDevTopics(f.topics)
-	given, errSettings := parseDevSettings(ctx, f.set)
+	given, errSettings := parseDevSettings(ctx, f.set, f.brokers)
 	cfg := embedded.Config{
 		Brokers: f.brokers, Dir: dir, Topics: topics, Logger: log.logger, Settings: devSettings, BrokerSettings: make(map[int]map[string]string),
 	}
@@ -218,7 +218,7 @@ func parseDevTopics(entries []string) (map[string]int, error) {
 }
 
 // parseDevSettings returns the settings in --set, after the same checks as for troupe broker.
-func parseDevSettings(ctx context.Context, set []string) (map[string]string, error) {
+func parseDevSettings(ctx context.Context, set []string, brokers int) (map[string]string, error) {
 	settings, err := parseSetFlags(set)
 	if err != nil {
 		return nil, err
@@ -231,6 +231,9 @@ func parseDevSettings(ctx context.Context, set []string) (map[string]string, err
 		case config.KeyListen, config.KeyAdvertise, config.KeyCluster, config.KeyClusterAdvertise, config.KeyJoin, config.KeyNodeID:
 			return nil, usagef("--set %s: troupe dev chooses the ids and addresses of its brokers; to choose them yourself, use troupe broker", s.Key)
 		}
+		if isPort := s.Key == config.KeyAdmin || s.Key == config.KeyRegistryListen; isPort && brokers > 1 && hasFixedPort(s.Value) {
+			return nil, usagef("--set %s: %d brokers cannot share a port: leave the setting out, or give the port 0", s.Key, brokers)
+		}
 		given[s.Key] = s.Value
 	}
 	loaded, err := config.Load(config.Sources{Flags: settings})
@@ -238,6 +241,12 @@ func parseDevSettings(ctx context.Context, set []string) (map[string]string, err
 		note(ctx, "settings of Kafka without effect in Troupe: %s", strings.Join(loaded.Ignored, ", "))
 	}
 	return given, asUsage(err)
+}
+
+// hasFixedPort reports whether an address ends with a port other than 0.
+func hasFixedPort(address string) bool {
+	port, err := strconv.Atoi(address[strings.LastIndexByte(address, ':')+1:])
+	return err == nil && port != 0
 }
 
 // devAddresses are the addresses of a running cluster.

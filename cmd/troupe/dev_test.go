@@ -32,6 +32,7 @@ func TestDevRefusesWrongCommandLinesBeforeItWritesData(t *testing.T) {
 		{"--set num.partition=3", exitUsage, "num.partitions"},
 		{"--set log.dir=x", exitUsage, "with --data"},
 		{"--set join=127.0.0.1:1", exitUsage, "use troupe broker"},
+		{"--brokers 3 --set schema.registry.listen=127.0.0.1:8081", exitUsage, "cannot share a port"},
 		{"--log-level loud", exitUsage, "debug, info"},
 		{"--", exitUsage, "the command after -- is missing"},
 		{"-- no-such-command", exitNotFound, `"no-such-command" not found`},
