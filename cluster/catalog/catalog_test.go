@@ -265,7 +265,7 @@ func TestOdditiesOfForeignLogAreNamedAndNeverGuessed(t *testing.T) {
 	r := load(t, foreign("s", 1, 1, `"int"`, ""), foreign("t", 1, 1, `"long"`, ""),
 		foreign("secret", 1, 2, avro(), `"ruleSet":{"domainRules":[{"type":"ENCRYPT"}]},`), foreign(":.other:s", 1, 2, `"bytes"`, ""),
 		catalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"u","magic":0}`), Value: []byte(`{"alias":"s"}`)})
-	for _, want := range []string{"contexts", "have the id 1", "has rules", "alias"} {
+	for _, want := range []string{"skips 1 of the records", "contexts", "have the id 1", "has rules", "alias"} {
 		if got := strings.Join(r.Problems(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("problems = %s, want %q among them", got, want)
 		}

@@ -18,7 +18,7 @@ func (c *Catalog) Problems() []string {
 	var problems []string
 	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	if c.skipped > 0 {
-		add("%d records are skipped, the first with the %v", c.skipped, c.firstSkipped)
+		add("the registry skips %d of the records, the first with the %v", c.skipped, c.firstSkipped)
 	}
 	for id, uses := range c.byID {
 		if ambiguous(uses) {

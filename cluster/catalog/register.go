@@ -21,7 +21,8 @@ func (c *Catalog) register(q *wire.ChangeSchemas, env Env) (Decision, error) {
 	case known != nil && (q.ID <= 0 || q.ID == known.ID):
 		return registered(known), nil
 	case mode == Import:
-		return Decision{}, Errorf(NotPermitted, "%s is in the mode IMPORT, in which a new schema needs an id", describe(q.Subject))
+		return Decision{}, Errorf(NotPermitted, "%s is in the mode IMPORT, in which a new schema needs an id: give one, or set the mode READWRITE",
+			describe(q.Subject))
 	case q.ID > 0:
 		return Decision{}, Errorf(NotPermitted, "%s is not in the mode IMPORT, so the registry chooses the id", describe(q.Subject))
 	}

@@ -68,6 +68,8 @@ func typeOfSchemaFile(path, text string) (sr.SchemaType, error) {
 	var root struct{ Type, Schema string }
 	_ = json.Unmarshal([]byte(text), &root) // the registry reports errors of syntax
 	switch {
+	case path == "-":
+		return 0, usagef("the type of the schema in stdin is unknown: give --type avro, protobuf or json")
 	case !known:
 		return 0, usagef("the name %s does not end in .avsc, .proto or .json: give --type avro, protobuf or json", path)
 	case root.Schema != "" && kind == sr.TypeJSON:

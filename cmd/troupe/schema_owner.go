@@ -47,7 +47,7 @@ nothing. "troupe schema release" is the way back.`,
 				note(ctx, "warning: %s", problem)
 			}
 			if status.ReadOnly != "" {
-				note(ctx, "%s", status.ReadOnly)
+				note(ctx, "the take-over is done, but for now %s", status.ReadOnly)
 			}
 			return s.print(status, fmt.Sprintf("the built-in registry owns _schemas, with %s and %s",
 				plural(int64(status.Subjects), "subject"), plural(int64(status.Schemas), "schema")))

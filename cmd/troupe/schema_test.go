@@ -102,7 +102,7 @@ func TestSchemaCommandsRefuseDoubtfulArguments(t *testing.T) {
 	checkOutputs(t, orderAvro, "--schema-registry="+registry.URL, []commandCase{
 		{"schema register s avro.json", exitUsage, "give --type avro"},
 		{"schema register s answer.json", exitUsage, "jq -r .schema"},
-		{"schema register s -", exitUsage, "give --type"},
+		{"schema register s -", exitUsage, "in stdin is unknown: give --type"},
 		{"schema register s - --type xml", exitUsage, "write avro"},
 		{"schema register s order.avsc --reference a=", exitUsage, "NAME=SUBJECT"},
 		{"schema check s empty.proto", exitFailed, "is empty"},
