@@ -32,6 +32,9 @@ func (c DeleteTopics) Decide(img *Image, env Env) Decision {
 			gone[t.number] = true
 			reply[i] = wire.DeletedTopic{Name: t.name, ID: t.id}
 			records = append(records, &TopicDeleted{Topic: t.number})
+			if t.name == wire.SchemasTopic && img.metadataVersion() >= versionSchemas { // other topics may still have its ids
+				records = append(records, img.ownedAnew(0, env))
+			}
 		}
 	}
 	return Decision{Records: records, Reply: reply}

@@ -32,9 +32,10 @@ func (c OwnSchemas) Decide(img *Image, env Env) Decision {
 		return refused(wire.Errorf(wire.InvalidConfig, "retention can delete records of topic _schemas: check that no schemas are missing, "+
 			"and give the topic cleanup.policy=compact without tiered storage; for a mirrored topic, do that at the source"))
 	}
-	// The policy becomes the topic's own, so that no default of the brokers can change it.
+	// The settings become the topic's own, so that no default of the brokers can change them.
 	policy := &ConfigChanged{
-		Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: []Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}},
+		Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name},
+		Set:      []Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}, {"durability", "fsync"}},
 	}
 	return Decision{Records: []Record{policy, img.ownedAnew(t.number, env)}}
 }

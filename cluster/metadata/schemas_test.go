@@ -94,7 +94,7 @@ func TestTakeOverNeedsOneCompactedPartition(t *testing.T) {
 	c.env.Static = map[string]string{"log.cleanup.policy": "compact"}
 	c.expect(takeOverSchemas, "")
 	c.registryRefuses("")
-	c.equal("own settings", c.img.topicByName(wire.SchemasTopic).configs, []Setting{{"cleanup.policy", "compact"}})
+	c.equal("own settings", c.img.topicByName(wire.SchemasTopic).configs, []Setting{{"cleanup.policy", "compact"}, {"durability", "fsync"}})
 	c.ignores("a second take-over", takeOverSchemas)
 }
 
@@ -175,4 +175,11 @@ func TestSchemasCreatedAfterARestoreBeginALineage(t *testing.T) {
 	c.restore(BeginRestore{Cluster: "other"})
 	c.expect(createSchemas, "")
 	c.equal("new lineage", c.img.Registry().Lineage != 0, true)
+}
+
+func TestSchemasCreatedAfterThoseOfAnotherRegistryBeginALineage(t *testing.T) {
+	c := newRegistry(t)
+	c.do(DeleteTopics{Topics: []wire.TopicRef{{ID: c.mustCreate(wire.SchemasTopic, 1, 1)}}})
+	c.expect(createSchemas, "")
+	c.equal("owned, with a new lineage", c.img.Registry().Owned && c.img.Registry().Lineage != 0, true)
 }
