@@ -80,12 +80,13 @@ func (n avroName) String() string {
 type avroParser struct {
 	strict, importing bool
 	named             map[avroName]*avroType
-	open              map[avroName]bool // the named types that enclose the current position
-	records           []*avroType       // to be validated at the end
+	open              map[avroName]bool    // the named types that enclose the current position
+	outlines          map[*avroType]string // of first definitions, whose text can be much longer than that of each copy
+	records           []*avroType          // to be validated at the end
 }
 
 func parseAvro(text string, references []File, strict bool) (form, error) {
-	p := avroParser{importing: true, named: map[avroName]*avroType{}, open: map[avroName]bool{}}
+	p := avroParser{importing: true, named: map[avroName]*avroType{}, open: map[avroName]bool{}, outlines: map[*avroType]string{}}
 	for _, reference := range references {
 		if _, err := p.parseText(reference.Text); err != nil {
 			return nil, fmt.Errorf("reference %s: %w", reference.Name, err)
@@ -195,10 +196,17 @@ func (p *avroParser) parseNamed(t *avroType, namespace string) (_ *avroType, err
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", t, err)
 	}
-	if first != t && outline(first) != outline(t) {
+	if first != t && !p.isCopy(t, first) {
 		return nil, fmt.Errorf("%s has two different definitions", t.name)
 	}
 	return first, nil
+}
+
+func (p *avroParser) isCopy(t, first *avroType) bool {
+	if p.outlines[first] == "" {
+		p.outlines[first] = outline(first)
+	}
+	return outline(t) == p.outlines[first]
 }
 
 func (p *avroParser) parseNames(t *avroType, namespace string) error {

@@ -150,3 +150,16 @@ func FuzzAvro(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, reader, writer string) { fuzzPair(t, Avro, reader, writer) })
 }
+
+func TestCopiesOfAvroTypeDoNotMultiplyCostOfFirstDefinition(t *testing.T) {
+	field := func(name string, aliases int) string {
+		return `{"name":"` + name + `","type":{"type":"fixed","name":"F","size":1,"aliases":[` + numbered(aliases, `"n.G"`, ",") + `]}}`
+	}
+	allocations := func(copies int) float64 {
+		text := avroRecord("R", field("first", 5000)+","+numbered(copies, field("f#", 1), ","))
+		return testing.AllocsPerRun(1, func() { mustParse(t, Avro, text) })
+	}
+	if one, many := allocations(1), allocations(50); many > 2*one {
+		t.Errorf("allocations with 50 short copies = %v, want at most twice the %v with one", many, one)
+	}
+}
