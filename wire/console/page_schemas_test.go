@@ -46,6 +46,8 @@ func withSchemas(config *Config) {
 		"/subjects/a%2Fb/versions/latest":         latest,
 		"/config/a%2Fb?defaultToGlobal=true":      `{"compatibilityLevel":"FULL"}`,
 		"/schemas/ids/1":                          version("a/b", 1, "int", ""),
+		"/schemas/ids/2":                          version("a/b", 2, "salary", ""), // does not compile
+		"/schemas/ids/3":                          version("a/b", 3, "int", `{"name":"Lost","subject":"salary","version":1}`),
 	}
 }
 
@@ -86,13 +88,16 @@ func TestCachedSchemaDecodesOnlyForVisitorWhoMayReadIt(t *testing.T) {
 	s, records := newSecured(t, false, withSchemas), newShop(t)
 	s.now = time.Now() // a download takes its deadline from this clock
 	records.set(0, 10, string(schematest.Prefix(1, 14)))
+	records.set(0, 11, string(schematest.Prefix(2, 14)))
+	records.set(0, 12, string(schematest.Prefix(3, 14)))
 	s.broker.stored, s.view.topics = records.stored, records.view.(*fakeView).topics
 	policy := s.view.access.(*access.Policy)
 	policy.Rules = policy.Rules.With(wire.ACL{
 		Resource: wire.ResourceTopic, Name: "orders", Pattern: wire.PatternLiteral, Principal: "User:viewer", Host: "*",
 		Operation: wire.OperationRead, Permission: wire.PermissionAllow,
 	})
-	for _, path := range []string{"/topics/orders/records/0/10", "/topics/orders/records.jsonl?decoded=1"} {
+	for _, page := range []string{"/0/10", "/0/11", "/0/12", ".jsonl?decoded=1"} {
+		path := "/topics/orders/records" + page
 		wantTexts(t, path, s.page(t, "admin", path), "salary")
 		if body := s.page(t, "viewer", path); strings.Contains(body, "salary") || !strings.Contains(body, "lack an ACL") {
 			t.Errorf("%s without a permission for the schema = %s\nwant the cause and no field", path, body)

@@ -51,7 +51,8 @@ func (c *Console) newDecoder(r *http.Request, maxJSONBytes int) *decoder {
 func (dec *decoder) decode(ctx context.Context, dst []byte, part schema.Part, data []byte, headers []record.RecordHeader) schema.Decoded {
 	d := schema.Decoder{Registry: dec.registry, MaxJSONBytes: dec.maxJSONBytes}.Decode(ctx, dst, part, data, headers)
 	dec.budget -= d.Work
-	if dec.guard != nil && d.Type != "" { // only now, so that the cache limits the requests for ids that do not exist
+	// The guard comes second, so that the cache limits the requests for ids that do not exist.
+	if dec.guard != nil && (d.Type != "" || schema.IsUnusable(d.Err)) {
 		work, err := dec.guard.check(ctx, d.ID)
 		if dec.budget -= work; err != nil {
 			return schema.Decoded{ID: d.ID, Err: err}

@@ -183,9 +183,16 @@ func (r *Registry) load(id ID) (result loaded) {
 		return loaded{err: outage, down: true}
 	} else if err != nil {
 		result.err = fmt.Errorf("schema %s: %w", id, err)
+		result.unusable = kind != ""
 	}
 	return result
 }
+
+type unusableError struct{ error }
+
+// IsUnusable reports whether an error is about a schema that exists, but lacks a reference or does not compile. Such an
+// error can quote the schema.
+func IsUnusable(err error) bool { return errors.As(err, new(unusableError)) }
 
 // hasChanged reports whether the registry now has other texts for an id, or none. A failed request proves neither.
 func (r *Registry) hasChanged(id ID, oldKind string, oldFiles []File) bool {

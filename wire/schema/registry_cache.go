@@ -71,6 +71,7 @@ type loaded struct {
 	err    error
 	down   bool // whether err concerns the whole registry
 
+	unusable bool        // see IsUnusable
 	outdated func() bool // asks the registry whether the texts have changed; nil without texts
 }
 
@@ -197,6 +198,9 @@ func (c *cache) ask(key cacheKey, class idClass) (*request, error) {
 func (c *cache) run(key cacheKey, class idClass, r *request, began time.Time) {
 	defer close(r.done)
 	r.loaded = c.load(ID{Number: key.number, GUID: key.guid})
+	if r.unusable {
+		r.err = unusableError{r.err}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.requests, key)
