@@ -15,6 +15,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
+	"github.com/troupe-mq/troupe/storage/disk"
 )
 
 // Broker is a broker of a Cluster. After a restart, it has the same id and data, and the same address unless Move has changed it.
@@ -54,7 +55,7 @@ func newBroker(ctx context.Context, c *Cluster, id int, cfg Config) (*Broker, er
 	}
 	b.cfg.Data, b.disk = []string{"/data"}, &memory{fs: crashfs.New()}
 	if cfg.Dir != "" {
-		b.cfg.Data, b.disk = []string{directoryOf(id, cfg.Dir)}, &directory{}
+		b.cfg.Data, b.disk = []string{directoryOf(id, cfg.Dir)}, &directory{kernelBootID: disk.BootID()}
 	}
 	if err := b.assignPorts(ctx); err != nil {
 		return nil, err

@@ -62,3 +62,25 @@ func TestPowerCutChangesBootIDAndLosesUnsyncedFiles(t *testing.T) {
 	}
 	t.Errorf("unsynced files that were lost in %d power cuts = 0, want at least 1", cuts)
 }
+
+// earlierBoot is a directory before the machine has restarted. Older versions of this package always had this boot id.
+type earlierBoot struct{ directory }
+
+func (*earlierBoot) bootID() string { return firstBootID }
+
+// RestartInEarlierBoot lets tests outside of this package use earlierBoot.
+func (b *Broker) RestartInEarlierBoot() {
+	b.Kill()
+	b.disk = &earlierBoot{}
+	b.Start()
+}
+
+func TestDirectoryHasBootIDOnEverySystem(t *testing.T) {
+	t.Parallel()
+	if got := (&directory{kernelBootID: "kernel"}).bootID(); got != "kernel" {
+		t.Errorf("boot id = %q, want that of the kernel", got)
+	}
+	if first, next := new(directory).bootID(), new(directory).bootID(); first == "" || first != next {
+		t.Errorf("boot ids without one from the kernel = %q and %q, want the same id twice", first, next)
+	}
+}

@@ -260,6 +260,23 @@ func TestNextClusterKeepsRecordsInSameDirectory(t *testing.T) {
 	}
 }
 
+func TestKilledClusterKeepsRecordsAfterRestartOfMachine(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	for _, brokers := range []int{1, 3} {
+		cfg := embedded.Config{Brokers: brokers, Dir: t.TempDir()}
+		c := embedded.StartWith(t, cfg)
+		for _, b := range c.Brokers() {
+			b.RestartInEarlierBoot()
+		}
+		produce(t, c, "before")
+		c.Kill()
+		c = embedded.StartWith(t, cfg)
+		produce(t, c, "after")
+		expect(t, c, "before", "after")
+	}
+}
+
 func TestManyClustersRunInOneProcess(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()

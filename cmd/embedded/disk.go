@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"io"
 	"io/fs"
 	"math/rand/v2"
@@ -48,14 +49,20 @@ func (m *memory) cutPower(rng *rand.Rand) {
 }
 
 // directory is a brokerDisk in a directory of the operating system.
-type directory struct{ run *openFiles }
+type directory struct {
+	run          *openFiles
+	kernelBootID string // "" if the system has none, like macOS
+}
+
+// processBootID replaces a missing boot id. Without one, each restart of a broker would count as a power cut.
+var processBootID = strconv.FormatUint(rand.Uint64(), 16)
 
 func (d *directory) open() disk.FS {
 	d.run = &openFiles{open: make(map[*handle]struct{})}
 	return d.run
 }
 
-func (d *directory) bootID() string { return disk.BootID() }
+func (d *directory) bootID() string { return cmp.Or(d.kernelBootID, processBootID) }
 
 func (d *directory) kill() {
 	if d.run != nil {
