@@ -95,6 +95,20 @@ func TestSchemaCommandsWorkWithAndWithoutAddress(t *testing.T) {
 	}
 }
 
+func TestTakeOverOfUnsupportedSettingNeedsForce(t *testing.T) {
+	slow.Test(t)
+	inSchemaDirectory(t)
+	const alias = `{"key":{"keytype":"CONFIG","subject":"old","magic":0},"value":{"alias":"new"}}`
+	checkOutputs(t, alias, "--bootstrap="+brokerWithRegistry(t)["kafka"], []commandCase{
+		{"topic create _schemas --partitions 1 --config cleanup.policy=compact", exitDone, ""},
+		{"produce _schemas --json", exitDone, ""},
+		{"schema take-over", exitFailed, "the setting alias"},
+		{"schema register s order.avsc", exitFailed, "take-over"},
+		{"schema take-over --force", exitDone, "warning: the setting alias"},
+		{"schema register s order.avsc", exitDone, "version 1 of s"},
+	})
+}
+
 func TestSchemaCommandsRefuseDoubtfulArguments(t *testing.T) {
 	inSchemaDirectory(t)
 	registry := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { t.Errorf("request for %s, want none", r.URL) }))
