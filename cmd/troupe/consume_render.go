@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -194,18 +195,20 @@ func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl
 	r.compared++
 	r.unseen = slices.DeleteFunc(r.unseen, func(f jsonl.Filter) bool { return f.HasField(document) })
 	var cause error
+	passes := true
 	for _, filter := range r.filters {
 		match, err := filter.Match(document)
 		if err == nil && !match {
 			return false // whatever the other filters say
 		}
 		cause = cmp.Or(cause, err)
+		passes = passes && (match || r.keepsUndecodable && errors.Is(err, jsonl.ErrUndecoded))
 	}
 	if cause != nil {
 		r.report(rec, cause.Error())
 		r.uncompared.add(cause.Error())
 	}
-	return cause == nil
+	return passes
 }
 
 // report counts an unreadable record, and names it on stderr within the limits.

@@ -118,6 +118,16 @@ func TestGroupWithoutSchemaDoesNotCommitEncodedRecordsUnseen(t *testing.T) {
 	checkValues(t, bootstrap, "--where=id=7 --group=g", `"\u0000\u0000\u0000\u0000\u0001\u000e"`)
 }
 
+func TestGroupDoesNotCommitMessageOfUnknownTypeUnseen(t *testing.T) {
+	slow.Test(t)
+	const event = `{"body":{"@type":"a/Order","@unknown_message":"CAc="}}`
+	bootstrap := brokerWithTopic(t)
+	file := "--value-schema=" + savedAs(t, "e.proto", `syntax = "proto3"; import "google/protobuf/any.proto"; message E { google.protobuf.Any body = 1; }`)
+	must(t, event, "produce", "t", file, bootstrap)
+	checkValues(t, bootstrap, file+" --where=body.id=7", "")
+	checkValues(t, bootstrap, file+" --where=body.id=7 --group=g", event)
+}
+
 func TestLastLineNamesRegistryThatIsDown(t *testing.T) {
 	slow.Test(t)
 	bootstrap := brokerWithTopic(t)

@@ -90,7 +90,7 @@ func (f Filter) Match(document []byte) (bool, error) {
 	value := unwrap(gjson.GetBytes(document, f.path), f.constant)
 	order, err := f.compare(value)
 	if !value.Exists() && f.isUndecoded(document) {
-		err = errUndecoded
+		err = ErrUndecoded
 	}
 	ordered := strings.ContainsAny(f.operator, "<>")
 	switch {
@@ -108,11 +108,13 @@ func (f Filter) Match(document []byte) (bool, error) {
 	return strings.HasSuffix(f.operator, "="), nil
 }
 
-// The causes for which a value has no order with the constant. Only errOtherType means that they are certainly not equal.
+// ErrUndecoded means that the field of a filter is in a part of the document that is only bytes.
+var ErrUndecoded = errors.New("it would be in a message whose type the schema lacks")
+
+// The other causes for which a value has no order with the constant. Only errOtherType means that they are certainly not equal.
 var (
 	errOtherType = errors.New("it has another type; to compare text, put the value in quotes")
 	errComposite = errors.New("it is an object or an array; name one of its fields or elements")
-	errUndecoded = errors.New("it would be in a message whose type the schema lacks")
 	errNoUnit    = errors.New("it is a number, whose unit is not known; write a number, or text in quotes")
 )
 
