@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
@@ -22,7 +23,7 @@ func everyCommand() []struct {
 } {
 	id := wire.TopicID{1, 15: 2}
 	restored := someSaved().Topics
-	restored[0].Owned = true
+	restored[0].Owned, restored[0].Replaced = true, []mirror.Replacement{{At: time.UnixMilli(5), From: 20}}
 	tp := []wire.TopicPartition{{Topic: id, Partition: 7}}
 	err := wire.Errorf(wire.PolicyViolation, "because")
 	errs := []error{nil, wire.NotController, err}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -202,7 +203,7 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 	created := make(map[wire.TopicID]bool, len(c.Topics))
 	for _, saved := range c.Topics {
 		if r.Topic != "" {
-			saved.Name, saved.ID, saved.Owned = r.As, wire.TopicID{}, false
+			saved.Name, saved.ID, saved.Owned, saved.Replaced = r.As, wire.TopicID{}, false, nil
 		}
 		if t := img.topicByName(saved.Name); t != nil && img.restore.has(t) || created[saved.ID] {
 			continue
@@ -212,9 +213,7 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 			return refused(err)
 		}
 		created[saved.ID], d.records = true, append(d.records, rec)
-		if saved.Owned && saved.Name == wire.SchemasTopic && img.metadataVersion() >= versionSchemas {
-			d.records = append(d.records, img.ownedAnew(rec.Topic, env))
-		}
+		d.restoreRoles(&saved, rec.Topic)
 		for i := range rec.Partitions {
 			rec.Partitions[i].Leader, rec.Partitions[i].ISR = wire.NoBroker, 0
 			changes = append(changes, PartitionChange{
@@ -226,6 +225,17 @@ func (c RestoreTopics) Decide(img *Image, env Env) Decision {
 	r.end, r.Created = d.next, c.Last
 	r.updateHold(img, env)
 	return Decision{Records: slices.Concat(d.records, partitionsChanged(changes), []Record{&RestoreChanged{Restore: r}})}
+}
+
+// restoreRoles adds the records for what the schema registry and mirrors knew about a topic.
+func (d *creation) restoreRoles(saved *SavedTopic, topic TopicNumber) {
+	version := d.img.metadataVersion()
+	if saved.Owned && saved.Name == wire.SchemasTopic && version >= versionSchemas {
+		d.records = append(d.records, d.img.ownedAnew(topic, d.env))
+	}
+	if len(saved.Replaced) > 0 && version >= versionReplacements {
+		d.records = append(d.records, &TopicMirrored{Topic: topic, State: mirror.Restored(saved.ID, int(saved.Partitions), saved.Replaced)})
+	}
 }
 
 // epochAfterRestore skips leader epochs, as a recovery does, since clients may remember newer ones than the backup has.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -31,8 +32,12 @@ type SavedTopic struct {
 	Configs     []Setting
 	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys.
 	Inherited []Setting
-	Owned     bool // the topic is _schemas, and belongs to the built-in registry
+	Owned     bool                 // the topic is _schemas, and belongs to the built-in registry
+	Replaced  []mirror.Replacement // by partition; nil unless the offsets of groups may refer to records that a mirror has removed
 }
+
+// versionReplacements is the first metadata version in which backups and restores keep SavedTopic.Replaced.
+const versionReplacements = 8
 
 // inheritedKeys are those of restoredKeys that every release saves with each topic. Their values override Saved.Defaults.
 var inheritedKeys = []string{settings.KeyCleanupPolicy, settings.KeyDurability, "retention.bytes", "retention.ms"}
@@ -47,6 +52,9 @@ func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredenti
 			t := l.topicByName(name)
 			saved := t.save(l.sources())
 			saved.Owned = l.ownsSchemas(t)
+			if s.MetadataVersion >= versionReplacements {
+				saved.Replaced = t.mirror.Replacements()
+			}
 			s.Topics = append(s.Topics, saved)
 		}
 	}
@@ -140,8 +148,14 @@ func (t *SavedTopic) fields(f *codec) {
 	number(f, &t.LeaderEpoch)
 	f.settings(&t.Configs)
 	f.settings(&t.Inherited)
-	if f.includes(t.Owned) {
+	if f.includes(t.Owned || len(t.Replaced) > 0) {
 		f.bool(&t.Owned)
+	}
+	if f.includes(len(t.Replaced) > 0) {
+		list(f, &t.Replaced, func(r *mirror.Replacement, f *codec) {
+			f.moment(&r.At)
+			number(f, &r.From)
+		})
 	}
 }
 

@@ -35,7 +35,7 @@ func (c OwnSchemas) Decide(img *Image, env Env) Decision {
 	// The settings become the topic's own, so that no default of the brokers can change them.
 	policy := &ConfigChanged{
 		Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name},
-		Set:      []Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}, {"durability", "fsync"}},
+		Set:      []Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}, {settings.KeyDurability, "fsync"}},
 	}
 	return Decision{Records: []Record{policy, img.ownedAnew(t.number, env)}}
 }

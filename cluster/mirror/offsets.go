@@ -28,6 +28,33 @@ func (r Replacement) After(stop Stop, now time.Time) Replacement {
 	return Replacement{now, min(r.From, stop.From)}
 }
 
+// Replacements returns what a backup must keep of each partition, so that groups skip no records after a restore. It returns nil if there
+// is nothing to keep. A copy that has not caught up since its restart counts as replaced, since new records will get the missing offsets.
+func (t *Topic) Replacements() []Replacement {
+	if t == nil {
+		return nil
+	}
+	all, needed := make([]Replacement, len(t.Partitions)), false
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		all[i] = p.Replaced.After(Stop{Differs: p.RestartEpoch > 0 && p.CaughtUp.At.IsZero(), From: p.RestartOffset}, p.Began)
+		needed = needed || !all[i].At.IsZero()
+	}
+	if !needed {
+		return nil
+	}
+	return all
+}
+
+// Restored returns the state of a restored topic with replacements. It belongs to no mirror.
+func Restored(id wire.TopicID, partitions int, replaced []Replacement) Topic {
+	t := Topic{SourceID: id, State: wire.MirrorPromoted, Partitions: make([]Partition, partitions)}
+	for i := range min(partitions, len(replaced)) {
+		t.Partitions[i].Replaced = replaced[i]
+	}
+	return t
+}
+
 // Since returns when a mirror began to follow a topic. The source's offsets replace those from before.
 func (m *Mirror) Since(t *Topic) time.Time {
 	if t != nil && t.TakenOver.After(m.Created) {
@@ -55,6 +82,8 @@ func (t *Topic) Inherits(o *wire.FetchedOffset) bool {
 	case o.Err != nil || o.Offset < 0:
 		return false
 	case o.Copied || t.ReadOnly():
+		return true
+	case t != nil && t.Mirror == 0 && o.Committed.Before(t.Partition(o.Partition).Replaced.At): // see Restored
 		return true
 	case t == nil || o.LeaderEpoch >= t.Partition(o.Partition).PromotedEpoch:
 		return false

@@ -52,3 +52,25 @@ func TestFittedOffsetSkipsNoRecord(t *testing.T) {
 		equal(t, name+": keeps its epoch", o.LeaderEpoch == 3, tc.want == 50)
 	}
 }
+
+func TestRestoredTopicLowersOffsetsFromBeforeARestart(t *testing.T) {
+	restart := time.Unix(1000, 0)
+	caughtUp := Mark{At: restart.Add(time.Second)}
+	standby := &Topic{Mirror: 1, Partitions: []Partition{
+		{RestartEpoch: 1, RestartOffset: 5, Began: restart, CaughtUp: caughtUp},
+		{RestartEpoch: 1, RestartOffset: 5, Began: restart, CaughtUp: caughtUp, Replaced: Replacement{restart, 20}},
+		{RestartEpoch: 1, RestartOffset: 5, Began: restart},
+	}}
+	restored := Restored(wire.TopicID{1}, 4, standby.Replacements())
+	for committed, wants := range map[time.Duration][]wire.Offset{-time.Second: {60, 20, 5, 60}, time.Second: {60, 60, 60, 60}} {
+		for i, want := range wants {
+			o := &wire.FetchedOffset{Partition: int32(i), Offset: 60, LeaderEpoch: 7, Committed: restart.Add(committed)}
+			if restored.Inherits(o) {
+				restored.Partitions[i].Fit(o, 0, wire.NoOffset)
+			}
+			if o.Offset != want {
+				t.Errorf("partition %d, committed %v after the restart: offset = %d, want %d", i, committed, o.Offset, want)
+			}
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/bench/history"
 	"github.com/troupe-mq/troupe/bench/testbed/virtual"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -37,6 +38,26 @@ func TestRandomFailoversLoseNothingSilently(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestGroupSkipsNoRecordsInRestoredStandbyAfterDrill(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		p, place := foundPair(w, 1), history.Place{Topic: eventsTopic}
+		common := p.primary.logs()[place].end
+		p.force()
+		tried := p.standby.fillTopic(topic{name: eventsTopic})
+		p.Must("commit in the drill", func(ctx context.Context) error {
+			return p.standby.admin.CommitOffsets(ctx, "drill", client.GroupOffset{Topic: eventsTopic, Offset: wire.Offset(common) + wire.Offset(len(tried))})
+		})
+		maps.Copy(p.standby.acknowledged, tried)
+		p.change(client.MirrorChange{Action: wire.MirrorDelete})
+		p.createMirror(true)
+		p.awaitCopy()
+		p.restoreFrom(p.standby)
+		if got, has := p.primary.offsets(p.primary.admin, "drill")[place]; !has || got > common {
+			w.T.Errorf("offset after the restore = %d (present: %t), want at most %d, where the records of the drill began", got, has, common)
+		}
+	})
 }
 
 // pair is a primary with its standby. Between two steps, the standby has copied everything.
@@ -183,7 +204,10 @@ func (p *pair) turnAround(turnOn func()) {
 // restore replaces the primary by a new cluster, from a backup of either site that may be older than the retention.
 func (p *pair) restore() {
 	p.awaitCopy()
-	from := pick(p.rng, p.primary, p.standby)
+	p.restoreFrom(pick(p.rng, p.primary, p.standby))
+}
+
+func (p *pair) restoreFrom(from *site) {
 	p.Await("make a backup", func(ctx context.Context) error { return from.load.backUp(ctx, from.admin, client.NewBackup{}) })
 	id, saved, content := from.load.backups[len(from.load.backups)-1].id, from.clone(), from.readAll()
 	p.primary.live()
