@@ -31,7 +31,14 @@ func TestProtobufTextsMeanTheSameAsDescriptorsOfProtoc(t *testing.T) {
 			return d
 		}
 		want := parse(file.Descriptor)
-		for _, text := range []string{file.Text, want.Serialized(), want.Normalized()} {
+		same := []string{want.Serialized(), want.Normalized()}
+		// The print spells a map out if a nested message follows it. That message has another index in the text.
+		if file.Text == "" || !strings.Contains(want.Text(), "option map_entry = true;") {
+			same = append(same, file.Text)
+		} else if text := parse(file.Text); text.Normalized() == want.Normalized() || len(definition.Check(text, want))+len(definition.Check(want, text)) > 0 {
+			t.Errorf("%s, normalized = %s, want a schema that is compatible with %s, but not the same", file.Name, text.Normalized(), want.Normalized())
+		}
+		for _, text := range same {
 			if text != "" && parse(text).Normalized() != want.Normalized() {
 				t.Errorf("%s, normalized = %s, want %s", file.Name, parse(text).Normalized(), want.Normalized())
 			}
