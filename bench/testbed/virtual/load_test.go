@@ -154,10 +154,18 @@ const bootstrap = "bootstrap:9092"
 
 func (l *load) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	time.Sleep(l.unlessAsleep(0))
-	if address == bootstrap {
-		l.locked(func() { address, l.turn = l.addresses[l.turn%len(l.addresses)], l.turn+1 })
+	if address != bootstrap {
+		return l.Dial(ctx, network, address)
 	}
-	return l.Dial(ctx, network, address)
+	var first, second string
+	l.locked(func() {
+		first, second = l.addresses[l.turn%len(l.addresses)], l.addresses[(l.turn+1)%len(l.addresses)]
+		l.turn++
+	})
+	if conn, err := l.Dial(ctx, network, first); err == nil {
+		return conn, nil
+	}
+	return l.Dial(ctx, network, second) // as net.Dial does for a name with several addresses
 }
 
 // options returns the options of a client of franz-go. Its time-outs are short, so that progressLimit needs no allowance for them.
