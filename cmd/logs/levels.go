@@ -21,7 +21,7 @@ import (
 // Modules are the modules whose levels can be set, sorted.
 var Modules = []string{
 	"actors", "certs", "console", "controller", "coordinator", "gossip", "group", "kafka", "mirror", "native", "node", "observer", "peer",
-	"replica", "rights", "sasl", "storage", "system", "throttle", "tier", "transaction",
+	"registry", "replica", "rights", "sasl", "storage", "system", "throttle", "tier", "transaction", "web",
 }
 
 // Levels are the log levels of a broker. They can change while other goroutines log.
