@@ -195,6 +195,17 @@ func flagSettings(cmd *cobra.Command, set []string) ([]config.Setting, error) {
 // requests of other clients.
 const ballastBytes = 32 << 20
 
+// newBallast allocates the block in pieces. The runtime clears a whole allocation if any of its pages has been used before, and
+// so makes it resident.
+func newBallast(bytes int64) [][]byte {
+	const pieceBytes = 1 << 20
+	pieces := make([][]byte, bytes/pieceBytes)
+	for i := range pieces {
+		pieces[i] = make([]byte, pieceBytes)
+	}
+	return pieces
+}
+
 // serve runs a broker until a signal cancels ctx, or until the broker ends by itself.
 func serve(ctx context.Context, cfg config.Config, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	// If the process that reads the broker's output ends, the next write causes SIGPIPE. This signal must not end the broker.
@@ -203,7 +214,7 @@ func serve(ctx context.Context, cfg config.Config, log brokerLog, manager servic
 	if imposed && debug.SetMemoryLimit(-1) == math.MaxInt64 { // GOMEMLIMIT is not set
 		debug.SetMemoryLimit(memory / 10 * 9)
 	}
-	ballast := make([]byte, min(ballastBytes, memory/32))
+	ballast := newBallast(min(ballastBytes, memory/32))
 	defer runtime.KeepAlive(ballast)
 	go returnSpareMemory(ctx)
 	return node.RunWithRestarts(ctx, cfg, log.logger, func(cfg config.Config) error {
