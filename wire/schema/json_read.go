@@ -120,13 +120,7 @@ var stringOrComment = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)
 
 // parseDocument parses a schema in JSON. It allows comments, as Avro for Java does.
 func parseDocument(text string) (document any, err error) {
-	plain := stringOrComment.ReplaceAllFunc([]byte(text), func(match []byte) []byte {
-		if match[0] == '/' {
-			return []byte(" ")
-		}
-		return match
-	})
-	if document, err = parseUnordered(plain); err != nil {
+	if document, err = parseUnordered([]byte(WithoutComments(text))); err != nil {
 		return nil, err
 	}
 	return document, checkTree(document, 2*maxDepth)
