@@ -94,7 +94,7 @@ func (n *node) act(ctx context.Context, fault string) (err error) {
 	return errUnsupported
 }
 
-// terminate sends SIGTERM. It ignores the exit code, because a JVM does not exit with 0 even after a clean stop.
+// terminate sends SIGTERM, and waits for the end of the controlled shutdown.
 func (n *node) terminate(ctx context.Context) error {
 	if err := syscall.Kill(n.process.PID(), syscall.SIGTERM); err != nil {
 		return err

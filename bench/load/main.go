@@ -5,6 +5,7 @@
 //
 //	kafka         compares Troupe with Apache Kafka                                       compare_kafka.go
 //	small         compares many small producers on volumes with limited IOPS              small.go
+//	restart       compares how a broker catches up after a restart under load             restart.go
 //	clients       compares how much CPU time client libraries need                        compare_clients.go
 //	transactions  measures the cost of transactions, and compares them with Kafka's       compare_transactions.go
 //	security      measures the cost of encryption, logins and ACLs                        compare_security.go
@@ -57,7 +58,7 @@ func main() {
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorMakerScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
 		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), mirrorScenario(),
-		registryScenario(), smallScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		registryScenario(), smallScenario(), restartScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}

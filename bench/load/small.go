@@ -8,21 +8,15 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-
-	"github.com/troupe-mq/troupe/bench/testbed"
 )
 
 // smallFlags has the flags of the scenario "small".
 type smallFlags struct {
-	load                workload
-	only, before        string
-	kafka               bool
-	rounds, iops        int
-	warmUp, kafkaWarmUp time.Duration
-	rateBesideCopies    int
-	copyMB, volumeGB    int64
-	settings            []string
-	cgroup, profiles    string
+	volumeFlags
+	load                     workload
+	only, profiles           string
+	rounds, rateBesideCopies int
+	copyMB                   int64
 }
 
 // smallLoad is one way to run the producers.
@@ -31,14 +25,6 @@ type smallLoad struct {
 	rate    int                                    // records per second; 0 for a closed loop
 	limited bool                                   // whether the volumes have a limit
 	copy    func(*smallBed, context.Context) error // copies bulkTopic once; nil for no background work
-}
-
-// contestant is a version of Troupe, or Apache Kafka.
-type contestant struct {
-	name   string
-	binary string         // "" for Kafka
-	kafka  *testbed.Kafka // nil for Troupe
-	warmUp time.Duration
 }
 
 func smallScenario() scenario {
@@ -57,8 +43,8 @@ Each load also exists with a limit on the volumes, for example as closed-iops.`,
 }
 
 func (f *smallFlags) add(set *pflag.FlagSet) {
+	f.volumeFlags.add(set)
 	set.StringVar(&f.only, "only", "", "run only the loads whose name matches this regular expression")
-	set.StringVar(&f.before, "before", "", "also measure this troupe binary")
 	set.BoolVar(&f.kafka, "kafka", false, "also measure Apache Kafka with its default durability; needs Java 17 and Maven")
 	set.IntVar(&f.rounds, "rounds", 1, "number of runs of each load")
 	set.DurationVar(&f.load.duration, "duration", 20*time.Second, "duration of a run")
@@ -70,10 +56,6 @@ func (f *smallFlags) add(set *pflag.FlagSet) {
 	set.IntVar(&f.load.rate, "rate", 4000, "records per second for open")
 	set.IntVar(&f.rateBesideCopies, "rate-beside-copies", 1000, "records per second for moves and backup")
 	set.Int64Var(&f.copyMB, "copy-mb", 200, "size of the partition that moves and backups copy, in MB")
-	set.Int64Var(&f.volumeGB, "volume-gb", 4, "size of each volume, in GB; written blocks take memory")
-	set.IntVar(&f.iops, "iops", 3000, "limit of each volume, in writes per second")
-	set.StringVar(&f.cgroup, "cgroup", "", "directory of an existing cgroup that gets the brokers and the limits of their volumes (default: a new one)")
-	set.StringArrayVar(&f.settings, "set", nil, "setting KEY=VALUE for the brokers of --binary; may be repeated")
 	set.StringVar(&f.profiles, "cpu-profiles", "", "directory that gets a CPU profile of Troupe's first broker for each load")
 }
 
@@ -87,28 +69,6 @@ func (f *smallFlags) loads() (all []smallLoad) {
 		all = append(all, l, smallLoad{name: l.name + "-iops", rate: l.rate, limited: true, copy: l.copy})
 	}
 	return all
-}
-
-// thisVersion is the name of the contestant that the report compares with the others.
-const thisVersion = "Troupe"
-
-func (f *smallFlags) contestants(ctx context.Context, b *bench) ([]contestant, error) {
-	binary, err := b.troupe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	all := []contestant{{name: thisVersion, binary: binary, warmUp: f.warmUp}}
-	if f.before != "" {
-		all = append(all, contestant{name: "before", binary: f.before, warmUp: f.warmUp})
-	}
-	if f.kafka {
-		kafka, err := testbed.BuildKafka(ctx)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, contestant{name: "Kafka " + kafka.Version, kafka: &kafka, warmUp: f.kafkaWarmUp})
-	}
-	return all, nil
 }
 
 func (f *smallFlags) run(ctx context.Context, b *bench) (report, error) {
@@ -128,8 +88,8 @@ func (f *smallFlags) run(ctx context.Context, b *bench) (report, error) {
 	r := new(smallReport)
 	for _, c := range contestants {
 		r.Contestants = append(r.Contestants, c.name)
-		bed := &smallBed{flags: f, contestant: c, report: r, progress: b.progress}
-		if err = bed.start(ctx, b.work); err == nil {
+		bed := &smallBed{volumeBed: f.newBed(c, r, b.progress), flags: f}
+		if err = bed.start(ctx, b.work, f.copySettings); err == nil {
 			err = bed.explain(bed.measureAll(ctx, loads))
 		}
 		if ctx.Err() != nil {

@@ -4,25 +4,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/troupe-mq/troupe/bench/testbed"
+	"github.com/troupe-mq/troupe/bench/testbed/volume"
 	troupe "github.com/troupe-mq/troupe/wire/client"
 )
 
 // bulkTopic is the topic that moves and backups copy. It has one partition with one replica.
 const bulkTopic = "bulk"
 
-// copySettings returns the settings for moves and backups. Backups leave out the producers' topics, whose size depends on the contestant.
-func copySettings(store, topicPrefix string) []string {
+// copySettings creates a store for backups on a volume, and returns the settings for moves and backups. Backups leave out the producers'
+// topics, whose size depends on the contestant.
+func (f *smallFlags) copySettings(v *volume.Volume) ([]string, error) {
+	store := filepath.Join(v.Dir, "backups")
 	return []string{
-		"backup.url=" + store, "backup.exclude.topics=" + topicPrefix + "*",
+		"backup.url=" + store, "backup.exclude.topics=" + f.load.topic + "*",
 		"balance.mode=off",                           // the producers do not follow a leader that moves
 		"leader.replication.throttled.rate=50000000", // the default of balance.bytes.per.second
-	}
+	}, os.Mkdir(store, 0o700)
 }
 
 // measureCopies runs the producers twice: alone, and beside one copy after the other.

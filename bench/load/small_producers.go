@@ -79,10 +79,15 @@ func (p *smallProducer) batch() []byte {
 	return p.builder.Finish(p.id, p.epoch, p.sequence)
 }
 
-func (p *smallProducer) sendNext() error {
+// prepareNext puts the next record into p.request.
+func (p *smallProducer) prepareNext() {
 	batch := p.batch()
 	p.sequence++
 	copy(p.request[len(p.request)-len(batch):], batch)
+}
+
+func (p *smallProducer) sendNext() error {
+	p.prepareNext()
 	_, err := p.conn.Write(p.request)
 	return err
 }

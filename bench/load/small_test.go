@@ -29,6 +29,22 @@ func TestSmallReportComparesMediansWithEachContestant(t *testing.T) {
 
 func TestSmallScenarioTakesAllFiguresAndLeavesNoVolume(t *testing.T) {
 	slow.Test(t)
+	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
+	r := runOnVolumes(t, smallScenario(), sizes)
+	if len(r.Rows) != 34 {
+		t.Fatalf("rows = %v, want 34", r.Rows)
+	}
+	for _, row := range r.Rows {
+		// This also fails if the brokers take the records for duplicates, or write them to another disk.
+		if got := row.Values[thisVersion][0]; row.Quantity == "KB written per record" && got < 3 {
+			t.Errorf("%s: %s = %g, want at least 1 for each replica", row.Load, row.Quantity, got)
+		}
+	}
+}
+
+// runOnVolumes runs a scenario, and checks that it leaves no volume.
+func runOnVolumes(t *testing.T, s scenario, flags string) smallReport {
+	t.Helper()
 	binary, work := buildTroupe(t), t.TempDir()
 	probe, err := volume.Mount(filepath.Join(work, "probe"), 16<<20)
 	if err != nil {
@@ -38,26 +54,20 @@ func TestSmallScenarioTakesAllFiguresAndLeavesNoVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("TMPDIR", work)
-	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
 	var out bytes.Buffer
-	cmd := smallScenario().command()
-	cmd.SetArgs(append(strings.Fields(sizes), "--json", "--binary", binary))
+	cmd := s.command()
+	cmd.SetArgs(append(strings.Fields(flags), "--json", "--binary", binary))
 	cmd.SetOut(&out)
 	cmd.SetErr(io.Discard)
 	if err := cmd.ExecuteContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var report struct{ Result smallReport }
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil || len(report.Result.Rows) != 34 {
-		t.Fatalf("output = %s, %v; want 34 rows", &out, err)
-	}
-	for _, row := range report.Result.Rows {
-		// This also fails if the brokers take the records for duplicates, or write them to another disk.
-		if got := row.Values[thisVersion][0]; row.Quantity == "KB written per record" && got < 3 {
-			t.Errorf("%s: %s = %g, want at least 1 for each replica", row.Load, row.Quantity, got)
-		}
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil {
+		t.Fatalf("output = %s, %v; want a report", &out, err)
 	}
 	if mounts, err := os.ReadFile("/proc/mounts"); err != nil || bytes.Contains(mounts, []byte(work)) {
 		t.Errorf("mounts after the run = %s, %v; want none below %s", mounts, err, work)
 	}
+	return report.Result
 }

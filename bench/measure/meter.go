@@ -174,6 +174,26 @@ func parseMachineCPU(line string) (machineCPU, error) {
 	return machineCPU{busy: ticks[1] + ticks[2] + ticks[3] + ticks[6] + ticks[7], steal: ticks[8]}, nil
 }
 
+// Traffic counts the bytes that processes have read and written with system calls, in files and sockets alike. A sendfile counts as both.
+type Traffic struct{ Read, Written int64 }
+
+// TrafficOf returns the sum for processes, since their starts.
+func TrafficOf(pids ...int) (sum Traffic, _ error) {
+	for _, pid := range pids {
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+		if err != nil {
+			return Traffic{}, err
+		}
+		var one Traffic
+		if _, err := fmt.Sscanf(string(b), "rchar: %d\nwchar: %d", &one.Read, &one.Written); err != nil {
+			return Traffic{}, fmt.Errorf("/proc/%d/io holds %q: %w", pid, b, err)
+		}
+		sum.Read += one.Read
+		sum.Written += one.Written
+	}
+	return sum, nil
+}
+
 // ResidentBytes returns the memory that a process uses in RAM.
 func ResidentBytes(pid int) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))

@@ -130,6 +130,13 @@ func (c Command) Start(ctx context.Context) (*Process, error) {
 // StartAgain starts another process with the command of p, which must have ended.
 func (p *Process) StartAgain(ctx context.Context) (*Process, error) { return p.command.Start(ctx) }
 
+// StartAgainInside is like StartAgain, with another Command.Inside.
+func (p *Process) StartAgainInside(ctx context.Context, inside []string) (*Process, error) {
+	command := p.command
+	command.Inside = inside
+	return command.Start(ctx)
+}
+
 func (p *Process) start(ctx context.Context, limit time.Duration) error {
 	p.cmd.SysProcAttr = endWithParent()
 	stdout, err := p.cmd.StdoutPipe()

@@ -76,9 +76,20 @@ func (m *Member) View(ctx context.Context, topic string) (*View, error) {
 
 // Voters returns how many voters the metadata log has, according to this broker.
 func (m *Member) Voters(ctx context.Context) (int, error) {
+	quorum, err := m.describeQuorum(ctx)
+	return len(quorum.CurrentVoters), err
+}
+
+// Controller returns the leader of the metadata log, according to this broker. Unlike View.Controller, it also works with Apache Kafka.
+func (m *Member) Controller(ctx context.Context) (int32, error) {
+	quorum, err := m.describeQuorum(ctx)
+	return quorum.LeaderID, err
+}
+
+func (m *Member) describeQuorum(ctx context.Context) (described kmsg.DescribeQuorumResponseTopicPartition, _ error) {
 	client, err := m.ask()
 	if err != nil {
-		return 0, err
+		return described, err
 	}
 	partition := kmsg.NewDescribeQuorumRequestTopicPartition()
 	topic := kmsg.NewDescribeQuorumRequestTopic()
@@ -87,17 +98,17 @@ func (m *Member) Voters(ctx context.Context) (int, error) {
 	request.Topics = append(request.Topics, topic)
 	response, err := client.SeedBrokers()[0].Request(ctx, request)
 	if err != nil {
-		return 0, fmt.Errorf("ask the broker at %s: %w", m.Kafka(), err)
+		return described, fmt.Errorf("ask the broker at %s: %w", m.Kafka(), err)
 	}
 	answer := response.(*kmsg.DescribeQuorumResponse)
 	if err := kerr.ErrorForCode(answer.ErrorCode); err != nil {
-		return 0, err
+		return described, err
 	}
 	if len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
-		return 0, fmt.Errorf("the broker at %s did not describe the metadata log", m.Kafka())
+		return described, fmt.Errorf("the broker at %s did not describe the metadata log", m.Kafka())
 	}
-	described := answer.Topics[0].Partitions[0]
-	return len(described.CurrentVoters), kerr.ErrorForCode(described.ErrorCode)
+	described = answer.Topics[0].Partitions[0]
+	return described, kerr.ErrorForCode(described.ErrorCode)
 }
 
 // AwaitVoters waits until the metadata log has all its voters. Before that, the cluster may not survive the loss of one broker.

@@ -36,6 +36,11 @@ func (g Cgroup) Remove() error { return os.Remove(string(g)) }
 // Add moves a process into the group.
 func (g Cgroup) Add(pid int) error { return g.write("cgroup.procs", strconv.Itoa(pid)) }
 
+// Inside returns a command that runs another command in the group, from its first instruction on.
+func (g Cgroup) Inside() []string {
+	return []string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(string(g), "cgroup.procs")}
+}
+
 // MissesWriteback reports whether the kernel's threads bypass the limits of the group. They do most writes of a syncfs, and version 1
 // charges these to the root group.
 func (g Cgroup) MissesWriteback() bool {

@@ -10,7 +10,7 @@ import org.apache.kafka.common.utils.Time;
 
 /**
  * Runs an Apache Kafka node that is both broker and controller. Once the node serves clients, the program prints the line
- * "ready kafka=ADDRESS broker_id=ID".
+ * "ready kafka=ADDRESS broker_id=ID". SIGTERM causes a controlled shutdown, as with Kafka's own scripts.
  *
  * <p>Usage: KafkaNode PROPERTIES CLUSTER_ID
  */
@@ -27,7 +27,12 @@ public final class KafkaNode {
         try (FileInputStream in = new FileInputStream(args[0])) {
             properties.load(in);
         }
-        new KafkaRaftServer(KafkaConfig.fromProps(properties, false), Time.SYSTEM).startup();
+        KafkaRaftServer server = new KafkaRaftServer(KafkaConfig.fromProps(properties, false), Time.SYSTEM);
+        server.startup();
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            server.shutdown();
+            Runtime.getRuntime().halt(0); // otherwise the exit status after SIGTERM is 143
+        }));
         out.printf("ready kafka=%s broker_id=%s%n", properties.getProperty("listeners").split(",")[0].replaceFirst(".*://", ""),
                 properties.getProperty("node.id"));
     }
