@@ -34,14 +34,6 @@ func (b *Broker) ParkAt(s *wire.Spot, f *wire.Fetch, offset wire.Offset) bool {
 	return b.partitions.ParkAt(s, f, offset)
 }
 
-// Park is like ParkAt, but the replica wakes w. If there is no need to wait, Park wakes w at once.
-func (b *Broker) Park(w *wire.Waiter, f *wire.Fetch, offset wire.Offset) {
-	b.partitions.Park(w, f, offset)
-}
-
-// Unpark removes w from the lists of waiting fetches of all partitions.
-func (b *Broker) Unpark(w *wire.Waiter) { w.Leave() }
-
 // ListOffsets returns the offset for a timestamp, or for a special value such as wire.LatestTimestamp.
 func (b *Broker) ListOffsets(q *wire.ListOffsets) wire.ListedOffset {
 	return b.partitions.ListOffsets(q)

@@ -193,7 +193,7 @@ func TestHighWatermarkWakesParkedFetch(t *testing.T) {
 				return false
 			}
 		}
-		c.Park(w, &wire.Fetch{Topic: topic}, 0)
+		c.ParkAt(w.Spot(topic), &wire.Fetch{Topic: topic}, 0)
 		var r replies
 		c.produce(&r, 1, topic, wire.AcksAll, recordsOf(1, wire.NoProducer, 0))
 		if woken() {
@@ -203,17 +203,16 @@ func TestHighWatermarkWakesParkedFetch(t *testing.T) {
 		if !woken() {
 			t.Fatal("the parked fetch still waits, although the high watermark has advanced")
 		}
-		c.Park(w, &wire.Fetch{Topic: topic}, 0)
-		if !woken() {
-			t.Fatal("a fetch below the high watermark waits, want it woken at once")
+		if c.ParkAt(w.Spot(topic), &wire.Fetch{Topic: topic}, 0) {
+			t.Fatal("a fetch below the high watermark waits, want no wait")
 		}
-		c.Park(w, &wire.Fetch{Topic: topic}, 1)
-		c.Unpark(w)
+		c.ParkAt(w.Spot(topic), &wire.Fetch{Topic: topic}, 1)
+		w.Leave()
 		c.produce(&r, 2, topic, wire.AcksAll, recordsOf(1, wire.NoProducer, 0))
 		if woken() {
-			t.Fatal("an append woke the fetch after Unpark, want it not woken")
+			t.Fatal("an append woke the fetch after Leave, want it not woken")
 		}
-		c.Park(w, &wire.Fetch{Topic: topic}, 2)
+		c.ParkAt(w.Spot(topic), &wire.Fetch{Topic: topic}, 2)
 		synctest.Wait() // lets the replica actor handle its queued messages first, since Stop would overtake them
 		c.sys.Stop(c.replicaOf(topic))
 		if !woken() {

@@ -6,7 +6,7 @@
 //	identifiers    ids.go: brokers, topics, partitions, epochs, offsets and producers; uuid.go: new ids
 //	errors         errors.go: Kafka's error codes; an ErrorCode is an error
 //	records        replication.go: requests to a replica and its replies, such as Produce and Fetch;
-//	               pending.go: downloads from tiered storage; parking.go: fetches
+//	               pending.go: downloads from tiered storage; parking.go, gathering.go: fetches
 //	               that wait; records.go: batches in a segment file, which a replica lends to a listener;
 //	               disk_lock.go: a lock that may be held during disk I/O
 //	memory         buffer.go: pooled bytes with a reference count; memory.go, budget.go: limits on the memory of

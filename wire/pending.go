@@ -61,15 +61,6 @@ func (p *Pending) Park(s *Spot) {
 	}
 }
 
-// AwaitDownloads makes the downloads that some answers lack wake the waiter.
-func (w *Waiter) AwaitDownloads(answers []Fetched) {
-	for i := range answers {
-		if p := answers[i].Pending; p != nil {
-			p.Park(w.Spot(i))
-		}
-	}
-}
-
 // AwaitOffsets repeats the searches whose downloads are pending, until none is, or until wait returns false. The
 // downloads of all searches run at the same time.
 func AwaitOffsets(listed []ListedOffset, wait func(*Pending) bool, repeat func(i int) ListedOffset) {

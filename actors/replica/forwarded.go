@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"time"
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/wire"
@@ -138,46 +137,9 @@ func (ps *Partitions) serveFetch(_ context.Context, r system.Request) {
 // fetchWaiting answers a fetch from the partitions that this broker leads. It waits for records as long as the
 // request allows, but returns early if ctx or the broker ends.
 func (ps *Partitions) fetchWaiting(ctx context.Context, req *wire.FetchRequest) []wire.Fetched {
-	got := ps.fetchAll(req)
-	if req.MaxWait <= 0 || enough(got, req) {
-		return got
+	g := wire.Gathering{Source: ps, Request: req, Results: make([]wire.Fetched, len(req.Partitions))}
+	if !g.ReadAll() && req.MaxWait > 0 {
+		g.Wait(ctx, ps.Sys.Ending())
 	}
-	waiter := wire.NewWaiter()
-	timer := time.NewTimer(req.MaxWait)
-	defer timer.Stop()
-	defer waiter.Leave()
-	for {
-		for i := range req.Partitions {
-			p := &req.Partitions[i]
-			ps.Park(waiter, p, readableEnd(p.Isolation, got[i].HighWatermark, got[i].LastStableOffset))
-			got[i].Records.Release()
-		}
-		if got = ps.fetchAll(req); enough(got, req) { // records that arrived before Park do not wake the waiter
-			return got
-		}
-		waiter.AwaitDownloads(got)
-		select {
-		case <-waiter.C():
-		case <-timer.C:
-			return got
-		case <-ctx.Done():
-			return got
-		case <-ps.Sys.Ending():
-			return got
-		}
-	}
-}
-
-// fetchAll fetches from all partitions, without waiting.
-func (ps *Partitions) fetchAll(req *wire.FetchRequest) []wire.Fetched {
-	got := make([]wire.Fetched, len(req.Partitions))
-	total := 0
-	for i := range req.Partitions {
-		want := req.Partitions[i]
-		want.MaxBytes = max(min(want.MaxBytes, req.MaxBytes-total), 0)
-		want.AtLeastOne = total == 0
-		got[i] = ps.Fetch(&want)
-		total += got[i].Records.Available()
-	}
-	return got
+	return g.Results
 }

@@ -308,11 +308,3 @@ func (ps *Partitions) ParkAt(s *wire.Spot, f *wire.Fetch, offset wire.Offset) bo
 	}
 	return true
 }
-
-// Park calls ParkAt with the Spot that w has for the partition. If the fetch need not wait, Park wakes w at once.
-func (ps *Partitions) Park(w *wire.Waiter, f *wire.Fetch, offset wire.Offset) {
-	part := ps.Find(f.Topic, f.Partition)
-	if part == nil || !ps.ParkAt(w.Spot(part), f, offset) {
-		w.Wake()
-	}
-}

@@ -61,10 +61,13 @@ type fetchState struct {
 	results  []partResult  // latest results for the present request
 	records  int           // number of bytes of the records in the results
 	omitted  int           // bytes that stay unused within the size limits because the next batch does not fit; they count towards MinBytes
+	released int           // bytes of the records that were released for the wait; they count towards MinBytes
+	reread   bool          // a result has lost its records for the wait, so the answer needs another read
 	urgent   bool          // the client must get one of the results at once: an error, a diverging log, or a preferred read replica (KIP-392)
 	timer    *time.Timer   // created by the first fetch that waits
 	ask      wire.Fetch
 	ready    []*wire.Spot // partitions with news, from wire.Waiter.Ready
+	changed  []*fetchPart // partitions that a waiting request reads next, or has just read
 	width    int          // number of topics, partitions and other array elements in the present request
 	reserved reservation  // memory for the present request and all fields of fetchState
 }
@@ -74,6 +77,7 @@ type partResult struct {
 	part     *fetchPart
 	fetched  wire.Fetched
 	end      wire.Offset // end of the records that the client can read, exclusive
+	released int         // this partition's part of fetchState.released
 	outdated bool        // the partition must be read: it was not read yet, has news (see fetchSession), or its records were released
 }
 
@@ -204,10 +208,12 @@ func (c *conn) collectNews(s *fetchSession, q *kmsg.FetchRequest) bool {
 	return true
 }
 
-// gather reads the partitions. If the results are not enough for an answer, it releases their records and waits. After the
-// wait, it reads the released records again, and also reads the partitions with news. It ends when the results are enough, when
-// the time limit of the request is over, or when the server stops. It also ends when the session is closed or gets its next
-// request. The results are in f.results. The session is locked, except while gather waits.
+// gather reads the partitions. If the results are not enough for an answer, it waits for more records. It ends when the
+// results are enough, when the time limit of the request is over, or when the server stops. It also ends when the session is
+// closed or gets its next request. The results are in f.results. The session is locked, except while gather waits.
+//
+// A wake-up costs one read of the partitions with news. gather remembers the size of their records, and releases the records
+// until the wait has ended.
 func (c *conn) gather(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 	f := &c.fetch
 	c.readDue(s, q, whole)
@@ -222,24 +228,44 @@ func (c *conn) gather(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 		f.timer.Reset(wait)
 	}
 	defer f.timer.Stop()
-	for last, turn := false, s.epoch; ; {
-		f.releaseRecords() // keep no file open during the wait
-		if c.park(s, q) {
+	f.changed = append(f.changed[:0], s.due...)
+	for last, turn := false, s.epoch; !last; {
+		c.setAside(s, q)
+		if len(f.changed) == 0 {
 			replaced := s.replaced
 			s.mu.Unlock()
 			last = !c.await(s.waiter, replaced)
 			s.mu.Lock()
 		}
-		if s.epoch != turn || s.closed {
-			last = true
-		}
-		if s.epoch == turn {
-			c.readDue(s, q, whole)
-		}
-		if last || f.enough(q, c.server.config.MaxFetchBytes) {
+		if s.epoch != turn {
 			return
 		}
+		c.noteReady(s)
+		c.readParts(f.changed, q, whole)
+		last = last || s.closed || f.enough(q, c.server.config.MaxFetchBytes)
 	}
+	if f.reread {
+		f.releaseRecords() // the size limit of the answer applies to all partitions together
+		c.readDue(s, q, whole)
+	}
+}
+
+// setAside prepares the partitions in f.changed for a wait: it releases their records, so that no file stays open, and parks them.
+// Only the partitions that have news already stay in f.changed.
+func (c *conn) setAside(s *fetchSession, q *kmsg.FetchRequest) {
+	f := &c.fetch
+	f.changed = slices.DeleteFunc(f.changed, func(p *fetchPart) bool {
+		r := &f.results[p.result-1]
+		if records := &r.fetched.Records; records.Length > 0 {
+			if !c.endsWithEmptyBatch(records) {
+				r.released = records.Available()
+				f.released += r.released
+			}
+			records.Release()
+			r.outdated, f.reread = true, true
+		}
+		return c.parkPart(s, q, r)
+	})
 }
 
 // await waits for news of a partition. It returns false if the time limit ends first, if the session has got its next
@@ -260,22 +286,27 @@ func (c *conn) await(w *wire.Waiter, replaced <-chan struct{}) bool {
 // enough reports whether the request can be answered before its time limit: a result is urgent, or there are MinBytes
 // of records. If MinBytes is above the maximum size of an answer, the maximum size is enough.
 func (f *fetchState) enough(q *kmsg.FetchRequest, most int) bool {
-	return f.urgent || f.records+f.omitted >= min(int(q.MinBytes), int(q.MaxBytes), most)
+	return f.urgent || f.records+f.omitted+f.released >= min(int(q.MinBytes), int(q.MaxBytes), most)
 }
 
-// readDue reads the partitions in s.due, in the order of this list, until the answer is full. The argument "whole" is true for a
-// full fetch request: then the remaining partitions of s.due get a result, too, but no records. readDue reads a partition again
-// only if its result is outdated.
+// readDue reads the partitions in s.due, including those with news.
+func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
+	c.noteReady(s)
+	c.readParts(s.due, q, whole)
+}
+
+// readParts reads partitions in the given order, until the answer is full. The argument "whole" is true for a full fetch
+// request: then the remaining partitions get a result, too, but no records. readParts reads a partition again only if its
+// result is outdated. No result may have records before the call.
 //
 // The first batch of an answer may exceed the size limit of the request. Otherwise a consumer with a small limit could never read past a
 // large batch. The next answer of a session begins with the partitions that did not fit in this one.
-func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
+func (c *conn) readParts(parts []*fetchPart, q *kmsg.FetchRequest, whole bool) {
 	f := &c.fetch
-	c.noteReady(s)
 	topics := resolver{client: c.client(), version: q.Version}
 	room := min(int(q.MaxBytes), c.server.config.MaxFetchBytes)
 	f.records, f.omitted = 0, 0
-	for _, p := range s.due {
+	for _, p := range parts {
 		if p.result == 0 {
 			if !whole && room <= 0 && f.records > 0 {
 				continue
@@ -287,7 +318,8 @@ func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 		if !r.outdated {
 			continue
 		}
-		r.outdated = false
+		f.released -= r.released
+		r.outdated, r.released = false, 0
 		if err := topics.resolve(p); err != nil {
 			r.fetched = wire.FailedFetch(err)
 			f.urgent = true
@@ -304,9 +336,7 @@ func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 		if r.fetched.Err != nil || r.fetched.Diverging != nil || r.fetched.Preferred != nil {
 			f.urgent = true
 		}
-		if r.fetched.Records.Length == record.HeaderBytes && !f.ask.Unfiltered {
-			// The log ends with this empty batch. kafkajs fetches it again and again, so it must neither end the wait nor
-			// count as the first batch of the answer.
+		if c.endsWithEmptyBatch(&r.fetched.Records) {
 			if q.Version == fetchOfKafkaGo {
 				r.fetched.Records.Release()
 			}
@@ -318,7 +348,13 @@ func (c *conn) readDue(s *fetchSession, q *kmsg.FetchRequest, whole bool) {
 	}
 }
 
-// noteReady adds to s.due each parked partition that has news.
+// endsWithEmptyBatch reports whether the records are only an empty batch at the end of the log. kafkajs fetches this batch again and
+// again, so it must neither end the wait nor count as the first batch of the answer.
+func (c *conn) endsWithEmptyBatch(r *wire.Records) bool {
+	return r.Length == record.HeaderBytes && string(c.request.clientID) != wire.MirrorClientID
+}
+
+// noteReady adds each parked partition that has news to s.due and to f.changed.
 func (c *conn) noteReady(s *fetchSession) {
 	f := &c.fetch
 	f.ready = s.waiter.Ready(f.ready[:0])
@@ -329,6 +365,7 @@ func (c *conn) noteReady(s *fetchSession) {
 		}
 		p.parked = false
 		s.makeDue(p)
+		f.changed = append(f.changed, p)
 		if p.result != 0 {
 			f.results[p.result-1].outdated = true
 		}
@@ -337,32 +374,33 @@ func (c *conn) noteReady(s *fetchSession) {
 }
 
 // park registers the session with each partition that has nothing for this answer, so that news of the partition wakes the
-// session. park itself does not wait. It returns false if one of these partitions has news already.
-func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) bool {
-	if s.closed {
+// session. park itself does not wait.
+func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) {
+	for i := range c.fetch.results {
+		c.parkPart(s, q, &c.fetch.results[i])
+	}
+}
+
+// parkPart does the same as park for one result. It returns false if the partition has news already.
+func (c *conn) parkPart(s *fetchSession, q *kmsg.FetchRequest, r *partResult) bool {
+	f, p, got := &c.fetch, r.part, &r.fetched
+	switch {
+	case s.closed:
+		return true
+	case got.Pending != nil:
+		got.Pending.Park(&p.spot)
+		p.parked = false // not for new records
+		return true
+	case p.parked || got.Records.Length > 0 || got.Err != nil || got.Diverging != nil || got.Preferred != nil:
 		return true
 	}
-	f, all := &c.fetch, true
-	for i := range f.results {
-		r := &f.results[i]
-		p, got := r.part, &r.fetched
-		if got.Pending != nil {
-			got.Pending.Park(&p.spot)
-			p.parked = false // not for new records
-			continue
-		}
-		if p.parked || got.Records.Length > 0 || got.Err != nil || got.Diverging != nil || got.Preferred != nil {
-			continue
-		}
-		f.ask = wire.Fetch{
-			Topic: p.topic, Partition: p.key.partition, Isolation: wire.IsolationLevel(q.IsolationLevel),
-			Rack: q.Rack, Listener: c.caller.Listener,
-		}
-		if p.parked = c.server.backend.ParkAt(&p.spot, &f.ask, max(r.end, p.offset)); !p.parked {
-			r.outdated, all = true, false
-		}
+	f.ask = wire.Fetch{
+		Topic: p.topic, Partition: p.key.partition, Isolation: wire.IsolationLevel(q.IsolationLevel),
+		Rack: q.Rack, Listener: c.caller.Listener,
 	}
-	return all
+	p.parked = c.server.backend.ParkAt(&p.spot, &f.ask, max(r.end, p.offset))
+	r.outdated = r.outdated || !p.parked
+	return p.parked
 }
 
 // releaseRecords releases the files with records. To get the records, the request must read their partitions again.
@@ -380,11 +418,14 @@ func (f *fetchState) releaseRecords() {
 func (f *fetchState) reset() {
 	f.releaseRecords()
 	clear(f.results)
-	f.results, f.records, f.omitted, f.urgent = f.results[:0], 0, 0, false
+	clear(f.changed)
+	f.results, f.changed = f.results[:0], f.changed[:0]
+	f.records, f.omitted, f.released = 0, 0, 0
+	f.urgent, f.reread = false, false
 	if max(f.width, cap(f.results), cap(f.ready)) <= partsKept && f.reserved.mayKeep(int64(cap(f.results))*resultBytes) {
 		return
 	}
-	f.results, f.ready, f.request = nil, nil, kmsg.FetchRequest{}
+	f.results, f.ready, f.changed, f.request = nil, nil, nil, kmsg.FetchRequest{}
 	if f.single != nil {
 		f.single.reset(nil)
 		f.single = nil

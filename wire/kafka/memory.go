@@ -72,12 +72,12 @@ func (r *reservation) release() {
 }
 
 // The memory of one partition during a fetch, in bytes. fetchedBytes is the sum: the partition is in the decoded request, in the
-// session (a fetchPart and a pointer to it), in the results and in the answer.
+// session (a fetchPart and a pointer to it), among the changed partitions, in the results and in the answer.
 const (
 	decodedBytes  = int64(unsafe.Sizeof(kmsg.FetchRequestTopicPartition{}))
 	resultBytes   = int64(unsafe.Sizeof(partResult{}))
 	answeredBytes = 128
-	fetchedBytes  = decodedBytes + int64(unsafe.Sizeof(fetchPart{})) + 8 + resultBytes + answeredBytes
+	fetchedBytes  = decodedBytes + int64(unsafe.Sizeof(fetchPart{})) + 8 + 8 + resultBytes + answeredBytes
 )
 
 var errNoRoom = wire.Errorf(wire.ThrottlingQuotaExceeded, "the broker has no memory left for a request with so many partitions: retry later")

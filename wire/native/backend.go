@@ -10,13 +10,7 @@ import (
 // concurrently.
 type Backend interface {
 	wire.Backend
-
-	// Park makes a fetch wait until it can read the record at the given offset. The Backend then wakes w. It also wakes w
-	// when the partition changes its leader or state, and may wake w without a reason. f.Isolation says whether the fetch can
-	// read up to the high watermark or only up to the last stable offset.
-	Park(w *wire.Waiter, f *wire.Fetch, offset wire.Offset)
-	// Unpark removes w from all partitions.
-	Unpark(w *wire.Waiter)
+	wire.FetchSource
 
 	ClusterHealth(ctx context.Context) wire.ClusterHealth
 	// Observe reports what all brokers do. Callers must not change the report.

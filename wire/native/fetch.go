@@ -16,6 +16,7 @@ type fetchCall struct {
 	req         wire.FetchRequest
 	reply       wire.FetchReply
 	quota       *throttle.Counter
+	gathering   wire.Gathering // fills the reply, unless the fetch is forwarded
 }
 
 // release releases the files of the latest results.
@@ -60,9 +61,12 @@ func (c *conn) startWaiting(f wire.Frame, call *fetchCall, delay time.Duration, 
 	}
 	err := c.startFetch(delay, func() {
 		defer c.giveWide(wide)
-		if remote {
+		switch {
+		case remote:
 			c.forwardFetch(call)
-		} else {
+		case delay > 0 && c.readPartitions(call):
+			c.answerFetch(call)
+		default:
 			c.wait(call)
 		}
 	})
@@ -132,12 +136,12 @@ func (c *conn) forwardFetch(call *fetchCall) {
 	c.answerFetch(call)
 }
 
-// withdraw removes the records of topics for which the client has lost its permission while the fetch waited.
+// withdraw replaces the results of topics for which the client has lost its permission while the fetch waited.
 func (c *conn) withdraw(call *fetchCall) {
 	check := c.client(wire.KindFetch).TopicIDs()
 	for i := range call.reply.Partitions {
 		r := &call.reply.Partitions[i]
-		if r.Records.File == nil {
+		if r.Err != nil {
 			continue
 		}
 		if err := check(call.req.Partitions[i].Topic); err != nil {
@@ -167,69 +171,34 @@ func (c *conn) answerFetch(call *fetchCall) {
 // readPartitions fetches from every partition. It returns true if the request must be answered now, because there are enough records
 // or an error.
 func (c *conn) readPartitions(call *fetchCall) bool {
-	call.release()
-	bytes, urgent := 0, len(call.req.Partitions) == 0
-	check := c.client(wire.KindFetch).TopicIDs() // the client can lose its permission while it waits
-	for i := range call.req.Partitions {
-		want := call.req.Partitions[i]
-		want.MaxBytes = min(want.MaxBytes, call.req.MaxBytes-bytes)
-		want.AtLeastOne = bytes == 0
-		if want.MaxBytes <= 0 && bytes > 0 {
-			// As in Kafka, the answer has the high watermarks of the remaining partitions, but no records.
-			want.MaxBytes = 0
-		}
-		var got wire.Fetched
-		if err := check(want.Topic); err != nil {
-			got = wire.FailedFetch(err)
-		} else {
-			got = c.s.backend.Fetch(&want)
-		}
-		bytes += got.Records.Available()
-		urgent = urgent || got.Err != nil || got.Diverging != nil
-		call.reply.Partitions[i] = got
-	}
-	return urgent || bytes >= max(min(call.req.MinBytes, call.req.MaxBytes), 1)
+	source := permittedSource{FetchSource: c.s.backend, check: c.client(wire.KindFetch).TopicIDs()}
+	call.gathering = wire.Gathering{Source: source, Request: &call.req, Results: call.reply.Partitions}
+	return call.gathering.ReadAll()
 }
 
-// readable returns the end of the records that a fetch could read, exclusive.
-func readable(f *wire.Fetch, got *wire.Fetched) wire.Offset {
-	if f.Isolation == wire.ReadCommitted {
-		return max(got.LastStableOffset, f.FetchOffset) // the fetch offset can be above the last stable offset
-	}
-	return got.HighWatermark
+// permittedSource reads only the topics that a client was allowed to read when its fetch began.
+type permittedSource struct {
+	wire.FetchSource
+
+	check func(wire.TopicID) error
 }
 
-// wait answers a fetch once there are enough records, the time limit of the fetch ends, or the connection stops. In each round, wait
-// asks the backend for a wake-up when one of the partitions gets new records (Park). Then it reads all partitions again.
+// Fetch implements wire.FetchSource.
+func (s permittedSource) Fetch(f *wire.Fetch) wire.Fetched {
+	if err := s.check(f.Topic); err != nil {
+		return wire.FailedFetch(err)
+	}
+	return s.FetchSource.Fetch(f)
+}
+
+// wait answers a fetch once there are enough records, the time limit of the fetch ends, or the connection stops.
 func (c *conn) wait(call *fetchCall) {
-	waiter := wire.NewWaiter()
-	timer := time.NewTimer(call.req.MaxWait)
-	defer timer.Stop()
-	defer c.s.backend.Unpark(waiter)
-	for {
-		for i := range call.req.Partitions {
-			c.s.backend.Park(waiter, &call.req.Partitions[i], readable(&call.req.Partitions[i], &call.reply.Partitions[i]))
-		}
-		if c.readPartitions(call) {
-			c.withdraw(call) // the permission may have ended between the check and the read
-			c.answerFetch(call)
-			return
-		}
-		waiter.AwaitDownloads(call.reply.Partitions)
-		select {
-		case <-waiter.C():
-		case <-timer.C:
-			c.readPartitions(call)
-			c.withdraw(call)
-			c.answerFetch(call)
-			return
-		case <-c.drain:
-			c.answerFetch(call)
-			return
-		case <-c.ctx.Done():
-			call.release()
-			c.out.put(answer{admitted: call.admitted})
-			return
-		}
+	call.gathering.Wait(c.ctx, c.drain)
+	if c.ctx.Err() != nil {
+		call.release()
+		c.out.put(answer{admitted: call.admitted})
+		return
 	}
+	c.withdraw(call)
+	c.answerFetch(call)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -282,6 +283,36 @@ func TestWaitingFetchWakesAfterAppendAndBlocksNoRequest(t *testing.T) {
 		synctest.Wait() // the server removes the waiting fetch after it has written the answer
 		if n := b.Parked(); n != 0 {
 			t.Errorf("%d fetches still wait, want 0", n)
+		}
+	})
+}
+
+func TestFetchWithLargeMinBytesReadsOnlyThePartitionOfAnAppend(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
+		const partitions, appends = 20, 10
+		id, p := b.CreateTopic("t", partitions), connect().greet()
+		var reads atomic.Int32
+		b.FailFetch(func(*wire.Fetch) error {
+			reads.Add(1)
+			return nil
+		})
+		q := fetchOf(id, 0, time.Minute)
+		q.MinBytes, q.Partitions = 1<<20, slices.Repeat(q.Partitions, partitions)
+		for i := range q.Partitions {
+			q.Partitions[i].Partition = int32(i)
+		}
+		p.send(wire.KindFetch, q)
+		synctest.Wait()
+		reads.Store(0)
+		for range appends {
+			p.ask(wire.KindProduce, produceTo(id), new(wire.ProduceReply), batch("one")...)
+			synctest.Wait()
+		}
+		if got := reads.Load(); got != appends {
+			t.Errorf("reads for %d appends = %d, want %d", appends, got, appends)
+		}
+		if got, want := len(p.read().Payload), appends*len(batch("one")); got != want {
+			t.Errorf("answer after MaxWait = %d bytes of records, want %d", got, want)
 		}
 	})
 }

@@ -104,9 +104,7 @@ func (b *Broker) create(name string, partitions int32) *topic {
 func (b *Broker) grow(t *topic, partitions int32) {
 	for t.Partitions < partitions {
 		t.Partitions++
-		t.partitions = append(t.partitions, &partition{
-			leader: b.id, producers: make(map[wire.ProducerID]*producer), waiters: make(map[*wire.Waiter]parked),
-		})
+		t.partitions = append(t.partitions, &partition{leader: b.id, producers: make(map[wire.ProducerID]*producer)})
 	}
 	for _, g := range b.cluster.groups.byID {
 		b.cluster.rebalance(g)
@@ -178,8 +176,8 @@ func (b *Broker) DeleteTopics(_ context.Context, refs []wire.TopicRef) []wire.De
 		delete(c.topics, t.Name)
 		delete(c.byID, t.ID)
 		for _, p := range t.partitions {
-			for w := range p.waiters {
-				w.Wake()
+			for i := range p.parkings {
+				p.parkings[i].All()
 			}
 		}
 	}

@@ -76,15 +76,8 @@ type partition struct {
 	end       wire.Offset
 	batches   [][]byte
 	producers map[wire.ProducerID]*producer
-	waiters   map[*wire.Waiter]parked
+	parkings  [2]wire.Parking      // waiting fetches, by isolation level
 	aborted   []abortedTransaction // in the order of their markers
-}
-
-// parked has the isolation level of a waiting fetch, and an offset. The fetch wakes up once it can read the record at
-// this offset.
-type parked struct {
-	isolation wire.IsolationLevel
-	offset    wire.Offset
 }
 
 type producer struct {
@@ -334,10 +327,8 @@ func (p *partition) sequence(h *record.Header) (base wire.Offset, duplicate bool
 }
 
 func (p *partition) wake() {
-	for w, at := range p.waiters {
-		if p.readable(at.isolation) > at.offset {
-			w.Wake()
-		}
+	for _, isolation := range []wire.IsolationLevel{wire.ReadUncommitted, wire.ReadCommitted} {
+		p.parkings[isolation].Passed(p.readable(isolation))
 	}
 }
 

@@ -60,43 +60,30 @@ func (b *Broker) Fetch(f *wire.Fetch) wire.Fetched {
 	return got
 }
 
-// Park makes a fetch wait until it can read the record at the given offset. Then the broker wakes w.
-func (b *Broker) Park(w *wire.Waiter, f *wire.Fetch, offset wire.Offset) {
+// ParkAt implements wire.FetchSource.
+func (b *Broker) ParkAt(s *wire.Spot, f *wire.Fetch, offset wire.Offset) bool {
 	c := b.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.byID[f.Topic].at(f.Partition); p != nil {
-		p.waiters[w] = parked{f.Isolation, offset}
-		p.wake()
+	p := c.byID[f.Topic].at(f.Partition)
+	if p == nil || p.readable(f.Isolation) > offset {
+		return false
 	}
+	p.parkings[f.Isolation].Enter(s, offset)
+	return true
 }
 
-// Unpark removes w from all partitions.
-func (b *Broker) Unpark(w *wire.Waiter) {
+// Parked returns the number of waiting fetches. A fetch counts once for each of its partitions.
+func (b *Broker) Parked() (n int) {
 	c := b.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.topics {
 		for _, p := range t.partitions {
-			delete(p.waiters, w)
+			n += p.parkings[wire.ReadUncommitted].Len() + p.parkings[wire.ReadCommitted].Len()
 		}
 	}
-}
-
-// Parked returns the number of waiting fetches.
-func (b *Broker) Parked() int {
-	c := b.cluster
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	waiters := make(map[*wire.Waiter]bool)
-	for _, t := range c.topics {
-		for _, p := range t.partitions {
-			for w := range p.waiters {
-				waiters[w] = true
-			}
-		}
-	}
-	return len(waiters)
+	return n
 }
 
 // ListOffsets searches all records.

@@ -2,7 +2,6 @@ package nativetest
 
 import (
 	"context"
-	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -31,33 +30,20 @@ func (b *Broker) Elsewhere(id wire.TopicID, index int32) bool {
 	return b.leader(id, index) != b
 }
 
-// FetchElsewhere fetches from the leaders, and waits if there are no records.
+// FetchElsewhere fetches from the leaders, and waits if there are too few records.
 func (b *Broker) FetchElsewhere(ctx context.Context, req *wire.FetchRequest) []wire.Fetched {
-	waiter := wire.NewWaiter()
-	defer b.Unpark(waiter)
-	timer := time.NewTimer(req.MaxWait)
-	defer timer.Stop()
-	for waiting := true; ; {
-		fetched := make([]wire.Fetched, len(req.Partitions))
-		for i := range req.Partitions {
-			one := req.Partitions[i]
-			one.AtLeastOne = true
-			fetched[i] = b.leader(one.Topic, one.Partition).Fetch(&one)
-			waiting = waiting && fetched[i].Err == nil && fetched[i].Records.Length == 0
-			b.Park(waiter, &one, fetched[i].HighWatermark)
-		}
-		if !waiting {
-			return fetched
-		}
-		select {
-		case <-waiter.C():
-		case <-timer.C:
-			waiting = false
-		case <-ctx.Done():
-			waiting = false
-		}
+	g := wire.Gathering{Source: leaders{b}, Request: req, Results: make([]wire.Fetched, len(req.Partitions))}
+	if !g.ReadAll() {
+		g.Wait(ctx, nil)
 	}
+	return g.Results
 }
+
+// leaders reads each partition at its leader.
+type leaders struct{ *Broker }
+
+// Fetch implements wire.FetchSource.
+func (l leaders) Fetch(f *wire.Fetch) wire.Fetched { return l.leader(f.Topic, f.Partition).Fetch(f) }
 
 // ListOffsetsElsewhere calls ListOffsets at the leaders.
 func (b *Broker) ListOffsetsElsewhere(_ context.Context, queries []wire.ListOffsets) []wire.ListedOffset {
