@@ -62,7 +62,8 @@ const firstRequestTimeout = time.Minute
 func newGroupCoordinator(s *groupShard, shard *actor.PID, run *groupRun, what loadedGroup) *groupCoordinator {
 	return &groupCoordinator{
 		sys: s.runtime.Sys, groups: s.groups, run: run, shard: shard, metrics: s.metrics, logger: s.runtime.Logger,
-		group: recordGroup(what.group, s.groups.configOf(run.id), s.runtime.Sys.Now()), loaded: what.effects, calls: make(map[group.Call]*groupAsk),
+		group:  recordGroup(s.runtime.Sys.Recordings, what.group, s.groups.configOf(run.id), s.runtime.Sys.Now()),
+		loaded: what.effects, calls: make(map[group.Call]*groupAsk),
 	}
 }
 

@@ -38,11 +38,11 @@ var rules = recording.Rules{Package: "cluster/group", Variable: "g", ShowBytes: 
 }}
 
 // recordGroup begins to record the calls to a group, and configures the group.
-func recordGroup(g *group.Group, config group.Config, now time.Time) *recordedGroup {
+func recordGroup(budget *recording.Budget, g *group.Group, config group.Config, now time.Time) *recordedGroup {
 	r := &recordedGroup{Group: g}
 	config.NewMemberID = r.calls.Generate(config.NewMemberID)
 	g.Configure(config)
-	r.calls.Begin(&rules, g, now)
+	r.calls.Begin(budget, &rules, g, now)
 	return r
 }
 

@@ -56,7 +56,7 @@ func newClients(t testing.TB) *clients {
 	c.view = &recording.View{Topics: []wire.Topic{{Name: "in", ID: wire.TopicID{7}, Partitions: 4}}, Names: []string{"in"}}
 	config := group.Default()
 	config.NewMemberID, config.InitialRebalanceDelay, config.StreamsInitialDelay = newMemberID, 0, 0
-	c.group = recordGroup(group.New("g", config), config, c.now)
+	c.group = recordGroup(recording.NewBudget(time.Now), group.New("g", config), config, c.now)
 	for i := range 3 {
 		c.members = append(c.members, &member{clients: c, name: fmt.Sprint("m", i)})
 	}

@@ -93,7 +93,7 @@ func (r *replicaActor) follow(epoch wire.LeaderEpoch, leader wire.BrokerID, pid 
 		Broker: r.sys.Self, Incarnation: r.sys.Incarnation, Run: r.identity,
 	}
 	var effects replica.FollowerEffects
-	r.follower, effects = newFollower(self, leader, epoch, r.followerLog(), fsync, confirmed, r.sys.Now())
+	r.follower, effects = newFollower(r.sys.Recordings, self, leader, epoch, r.followerLog(), fsync, confirmed, r.sys.Now())
 	r.behavior.Become(r.following)
 	r.logger.Info("became follower", "leader_epoch", epoch, "peer", leader, "leo", r.log.EndOffset(), "hw", r.follower.HighWatermark())
 	r.performFollower(effects)

@@ -87,7 +87,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	r.epoch, r.mirror = epoch, msg.mirror
 	r.acceptStart()
 	var effects replica.Effects
-	r.leader, effects = newLeader(msg.leadership, replica.LogState{
+	r.leader, effects = newLeader(r.sys.Recordings, msg.leadership, replica.LogState{
 		Start: r.log.StartOffset(), End: r.log.EndOffset(), Flushed: r.log.FlushedOffset(),
 		HighWatermark: r.log.CheckpointedHighWatermark(),
 	}, r.sys.Now())

@@ -54,9 +54,11 @@ type recordedLeader struct {
 	purged wire.Offset // last argument of SetPurged
 }
 
-func newLeader(leadership replica.Leadership, log replica.LogState, now time.Time) (l *recordedLeader, effects replica.Effects) {
+func newLeader(
+	budget *recording.Budget, leadership replica.Leadership, log replica.LogState, now time.Time,
+) (l *recordedLeader, effects replica.Effects) {
 	l = new(recordedLeader)
-	l.calls.Begin(&leaderRules, nil, now)
+	l.calls.Begin(budget, &leaderRules, nil, now)
 	l.calls.Add(callNewLeader, now, leadership, int64(log.Start), int64(log.End), int64(log.Flushed), int64(log.HighWatermark))
 	l.Leader, effects = replica.NewLeader(leadership, log, now)
 	l.calls.Created(l.Leader)
@@ -159,10 +161,11 @@ type recordedFollower struct {
 }
 
 func newFollower(
-	self replica.Self, leader wire.BrokerID, epoch wire.LeaderEpoch, log replica.FollowerLog, fsync, confirmed bool, now time.Time,
+	budget *recording.Budget, self replica.Self, leader wire.BrokerID, epoch wire.LeaderEpoch,
+	log replica.FollowerLog, fsync, confirmed bool, now time.Time,
 ) (f *recordedFollower, effects replica.FollowerEffects) {
 	f = new(recordedFollower)
-	f.calls.Begin(&followerRules, nil, now)
+	f.calls.Begin(budget, &followerRules, nil, now)
 	f.calls.Add(callNewFollower, time.Time{}, self, int64(leader), int64(epoch), int64(log.Start), int64(log.End), int64(log.Flushed), int64(log.HighWatermark),
 		int64(log.LastEpoch), recording.Bool(log.StartLost), recording.Bool(fsync), recording.Bool(confirmed))
 	f.Follower, effects = replica.NewFollower(self, leader, epoch, log, fsync, confirmed)

@@ -39,7 +39,7 @@ func failingLeader(now time.Time) (r *replicaActor, reason any) {
 		Fsync: true, MaxLag: time.Second,
 	}
 	r = new(replicaActor)
-	r.leader, _ = newLeader(leadership, replica.LogState{End: 5, Flushed: 5, HighWatermark: 3}, now)
+	r.leader, _ = newLeader(recording.NewBudget(time.Now), leadership, replica.LogState{End: 5, Flushed: 5, HighWatermark: 3}, now)
 	r.leader.Positioned(&wire.Position{
 		Sender: 2, LeaderEpoch: 4, Incarnation: 12, Run: 1, LastEpoch: 3, LogEndOffset: 5, FlushedOffset: 5, Confirmed: true,
 	}, epochEnds{LeaderEpoch: 3, EndOffset: 5}, now)
@@ -66,7 +66,7 @@ func failingFollower(now time.Time) (r *replicaActor, reason any) {
 	defer func() { reason = recover() }()
 	r = new(replicaActor)
 	self := replica.Self{Topic: wire.TopicID{1, 2}, Broker: 2, Incarnation: 12, Run: 1}
-	r.follower, _ = newFollower(self, 1, 4, replica.FollowerLog{LastEpoch: wire.NoEpoch}, true, false, now)
+	r.follower, _ = newFollower(recording.NewBudget(time.Now), self, 1, 4, replica.FollowerLog{LastEpoch: wire.NoEpoch}, true, false, now)
 	r.follower.Confirm()
 	for end := wire.Offset(1); end < 1000; end++ {
 		m := &wire.Append{LeaderEpoch: 4, Incarnation: 12, Run: 1, PrevOffset: end - 1, PrevEpoch: 4, HighWatermark: end - 1, Batches: []byte("secret")}
@@ -78,7 +78,7 @@ func failingFollower(now time.Time) (r *replicaActor, reason any) {
 		r.follower.Synced(end)
 	}
 	log := replica.FollowerLog{End: 999, Flushed: 999, HighWatermark: r.follower.HighWatermark(), LastEpoch: 4}
-	r.follower, _ = newFollower(self, 3, 5, log, true, true, now)
+	r.follower, _ = newFollower(recording.NewBudget(time.Now), self, 3, 5, log, true, true, now)
 	r.follower.Truncate(&wire.Truncate{LeaderEpoch: 5, Incarnation: 12, Run: 1, To: 7, LastEpoch: 4}, epochEnds{LeaderEpoch: 4, EndOffset: 999})
 	r.follower.Written(&wire.Append{}, 7, 4)
 	return r, nil

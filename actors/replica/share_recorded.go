@@ -44,9 +44,9 @@ var windowRules = recording.Rules{Package: "cluster/share", Variable: "w", Calls
 	callEffects:         "w.Effects(%s)",
 }}
 
-func recordWindow(w *share.Window, now time.Time) *recordedWindow {
+func recordWindow(budget *recording.Budget, w *share.Window, now time.Time) *recordedWindow {
 	r := &recordedWindow{Window: w}
-	r.calls.Begin(&windowRules, w, now)
+	r.calls.Begin(budget, &windowRules, w, now)
 	return r
 }
 

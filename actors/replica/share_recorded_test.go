@@ -20,7 +20,7 @@ func TestReplayOfCallsToShareWindowGivesSameState(t *testing.T) {
 	key := wire.ShareKey{Group: "g", TopicPartition: wire.TopicPartition{Topic: wire.TopicID{5}}}
 	config := share.DefaultConfig()
 	config.DeadLetters = true
-	w := recordWindow(share.Open(key, 3, &wire.ShareState{StateEpoch: 1}, 0, config), now)
+	w := recordWindow(recording.NewBudget(time.Now), share.Open(key, 3, &wire.ShareState{StateEpoch: 1}, 0, config), now)
 	members := []wire.MemberID{"a", "b", "c"}
 	for i := range share.Call(200) {
 		now = now.Add(time.Second)

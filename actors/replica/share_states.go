@@ -105,7 +105,7 @@ func (s *shareGroups) onLoaded(msg *shareLoaded) {
 		}
 		return
 	}
-	w.rules = recordWindow(share.Open(w.key, s.epoch, msg.state, msg.reset, w.config.Config), s.sys.Now())
+	w.rules = recordWindow(s.sys.Recordings, share.Open(w.key, s.epoch, msg.state, msg.reset, w.config.Config), s.sys.Now())
 	w.rules.DropBelow(s.logStart())
 	s.perform(w)
 }

@@ -24,9 +24,9 @@ var rules = recording.Rules{Package: "cluster/share", Variable: "c", Calls: reco
 	callTopicsChanged: "c.TopicsChanged(%v, %s)",
 }}
 
-func recordRules(c *share.Coordinator, now time.Time) *recordedRules {
+func recordRules(budget *recording.Budget, c *share.Coordinator, now time.Time) *recordedRules {
 	r := &recordedRules{Coordinator: c}
-	r.calls.Begin(&rules, c, now)
+	r.calls.Begin(budget, &rules, c, now)
 	return r
 }
 

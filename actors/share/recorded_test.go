@@ -18,7 +18,7 @@ func TestReplayOfRecordedCallsGivesSameState(t *testing.T) {
 	now := time.Date(2026, 3, 4, 5, 6, 7, 89, time.UTC)
 	topic := wire.Topic{Name: "t", ID: wire.TopicID{5}, Partitions: 1}
 	view := &recording.View{Topics: []wire.Topic{topic}, Partitions: []recording.Partition{{Topic: topic.ID}}}
-	rules := recordRules(share.NewCoordinator(), now)
+	rules := recordRules(recording.NewBudget(time.Now), share.NewCoordinator(), now)
 	key := func(group int) wire.ShareKey {
 		return wire.ShareKey{Group: wire.GroupID(fmt.Sprint("g", group)), TopicPartition: wire.TopicPartition{Topic: topic.ID}}
 	}

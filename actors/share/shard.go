@@ -80,7 +80,7 @@ func (f *fold) End() {
 // only after maxImageDelay: until then, a missing topic may be newer than the image.
 func (s *shard) Loaded(ctx actor.Context, loaded coordinator.Fold) {
 	f := loaded.(*fold)
-	s.rules = recordRules(f.rules, s.runtime.Sys.Now())
+	s.rules = recordRules(s.runtime.Sys.Recordings, f.rules, s.runtime.Sys.Now())
 	s.runtime.Logger.Log(context.Background(), f.Level(), "states of share groups loaded", "states", s.rules.Len(), "records", f.Records, "skipped", f.Skipped)
 	s.cleanup = s.runtime.Sys.SendAfter(maxImageDelay, ctx.Self(), &topicsDeleted{})
 }

@@ -29,6 +29,8 @@ type System struct {
 	Peers    *Peers    // the brokers that are linked with this one; nil if Links is nil
 	Forwards *Forwards // requests that brokers forward to each other
 
+	Recordings *recording.Budget // memory for the recorded calls of all actors: see Recorded
+
 	Root *actor.RootContext // sends and spawns from outside of any actor
 
 	runtime *actor.ActorSystem
@@ -72,6 +74,7 @@ const backgroundJobs = 16
 // the runtime's dead letters: messages to actors that do not exist.
 func New(cfg Config) *System {
 	s := &System{Config: cfg, slots: semaphore.NewWeighted(backgroundJobs), ending: make(chan struct{})}
+	s.Recordings = recording.NewBudget(cfg.Now)
 	s.lost, s.lose = context.WithCancelCause(context.Background())
 	s.runtime = actor.NewActorSystem(
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return slog.New(slog.DiscardHandler) }),

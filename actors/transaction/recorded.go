@@ -39,9 +39,9 @@ var rules = recording.Rules{Package: "cluster/txn", Variable: "c", Calls: record
 	callRelease:   "c.Release(%v, %d, %v, %s)",
 }}
 
-func recordRules(c *txn.Coordinator, now time.Time) *recordedRules {
+func recordRules(budget *recording.Budget, c *txn.Coordinator, now time.Time) *recordedRules {
 	r := &recordedRules{Coordinator: c}
-	r.calls.Begin(&rules, c, now)
+	r.calls.Begin(budget, &rules, c, now)
 	return r
 }
 

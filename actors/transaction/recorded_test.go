@@ -32,7 +32,7 @@ func failingCoordinator(now time.Time) (s *shard, reason any) {
 	defer func() { reason = recover() }()
 	topic := wire.Topic{Name: "t", ID: wire.TopicID{5}, Partitions: 1}
 	view := &recording.View{Topics: []wire.Topic{topic}, Partitions: []recording.Partition{{Topic: topic.ID, State: wire.Partition{Leader: 2}}}}
-	s = &shard{rules: recordRules(txn.New(txn.DefaultConfig(), 3), now)}
+	s = &shard{rules: recordRules(recording.NewBudget(time.Now), txn.New(txn.DefaultConfig(), 3), now)}
 	emitted, producer := uint64(0), wire.ProducerIdentity{}
 	// commit reports the records of an event as committed, and remembers the producer that a reply names.
 	commit := func(e txn.Effects) txn.Effects {

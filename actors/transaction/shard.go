@@ -129,7 +129,7 @@ func (f *fold) End() {
 // Loaded implements coordinator.State.
 func (s *shard) Loaded(ctx actor.Context, loaded coordinator.Fold) {
 	f := loaded.(*fold)
-	s.rules = recordRules(f.rules, s.runtime.Sys.Now())
+	s.rules = recordRules(s.runtime.Sys.Recordings, f.rules, s.runtime.Sys.Now())
 	s.rules.Configure(*s.transactions.limits.Load())
 	s.deadline = system.Alarm{Sys: s.runtime.Sys, Actor: ctx.Self(), Message: &tick{}}
 	s.runtime.Logger.Log(context.Background(), f.Level(), "transactions loaded", "records", f.Records, "skipped", f.Skipped)

@@ -9,8 +9,9 @@ type Generator = func(name string) wire.MemberID
 func (r *Recording) Generate(next Generator) Generator {
 	return func(name string) wire.MemberID {
 		id := next(name)
-		if r.paused == 0 {
-			r.newer.ids = append(r.newer.ids, id)
+		if p := r.newer.Load(); p != nil {
+			p.ids = append(p.ids, id)
+			r.noted(allocated(len(id)))
 		}
 		return id
 	}

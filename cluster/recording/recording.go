@@ -2,7 +2,9 @@
 // such as replica.Leader. After a panic of the actor, these calls become a Go test that fails in the same way. The test needs no actors,
 // sockets, disks or clocks, because the rules are pure functions.
 //
-//	recording.go   the calls, in a few kilobytes for each actor
+//	recording.go   the calls of one actor
+//	budget.go      the limit on the memory of all recordings of a broker
+//	size.go        the memory that a value keeps alive
 //	copy.go        copies of the state of the rules
 //	view.go        what the rules read in the metadata
 //	ids.go         what the rules get from a generator of random ids
@@ -10,7 +12,7 @@
 //	failure.go     the file that a broker writes after a panic, and the Go test
 //
 // A Recording has two parts. Each begins with a copy of the state, and continues with the calls since then. When the newer part is full,
-// it replaces the older one, and a new part begins. So after the first part has filled up, the recording always has at least one full part.
+// it replaces the older one, and a new part begins. One part is enough to repeat a panic, so the Budget may evict the older one.
 //
 // An actor records a call in one line, and makes the call in the next:
 //
@@ -25,7 +27,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+	"unsafe"
 	"weak"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -34,15 +38,18 @@ import (
 const (
 	// partBytes is the size of the calls at which a part is full.
 	partBytes = 2 << 10
-	// Arguments that are not numbers take much memory. So a part is also full when it has manyValues such arguments. A part that
-	// is older than fewValuesTime is already full with fewValues. With these limits, a busy actor does not copy its state too often, and
-	// thousands of nearly idle actors need little memory.
-	fewValues     = 16
-	fewValuesTime = time.Second
-	manyValues    = 256
-	// stepsPerPart is the size of a copy of the state (see copier.steps) up to which the limits above apply. For a larger copy, the
-	// limits grow in proportion to its size.
+	// stepsPerPart is the size of a copy of the state (see copier.steps) up to which partBytes applies. For a larger copy, the
+	// limit grows in proportion to its size.
 	stepsPerPart = 512
+	// A part is also full when its arguments that are not numbers have valuesPerState times the size of its state, within the two
+	// limits below. So copying the state is a small share of the work of a busy actor.
+	valuesPerState = 4
+	minValueBytes  = 32 << 10
+	maxValueBytes  = 512 << 10
+	// maxPartBytes is the memory of a part above which its recording is discarded. The state may take half of it.
+	maxPartBytes = BudgetBytes / 8
+	// claimBytes is how much a part takes from the budget in advance, so that few calls need the budget's lock.
+	claimBytes = 256
 	// pausedCalls is the number of calls that are not recorded after the state was too large for a copy.
 	pausedCalls = 10_000
 )
@@ -66,11 +73,14 @@ type Rules struct {
 //	%s   the time of this call
 type Calls []string
 
-// Recording has the last method calls on one value of the rules, such as a replica.Leader.
+// Recording has the last method calls on one value of the rules, such as a replica.Leader. Only its actor may use it.
 type Recording struct {
-	rules        *Rules
-	value        any // pointer to the value of the rules; nil until the first call has created it
-	older, newer part
+	rules  *Rules
+	budget *Budget
+	claim  *claim
+	value  any // pointer to the value of the rules; nil until the first call has created it
+	// Only the Budget sets the parts, and it may remove them on any goroutine. There is no older part without a newer one.
+	older, newer atomic.Pointer[part]
 	last         int64 // time of the last call, in nanoseconds since 1970
 	paused       int   // number of further calls that will not be recorded, because the state was too large for a copy
 	watched      weak.Pointer[watched]
@@ -90,106 +100,154 @@ type part struct {
 	calls []byte // for each call its number, the nanoseconds since the previous call, and its numeric arguments
 	// part.values has the arguments that are not numbers, in the order of the calls.
 	values []any
-	added  int             // number of these arguments, without the views
 	ids    []wire.MemberID // ids that the rules have got during these calls
+	seen   *View           // view of the last call that has one
+
+	stateBytes int // memory of the state, and of the views when they entered the part
+	valueBytes int // memory of the values and ids, and of what the views have got since then
+	claimed    int // bytes that the part has taken from the budget
 }
 
-// Begin removes all calls, and begins a new recording at the given time. The caller passes a pointer to the value of the
+// bytes returns the memory that the part keeps alive.
+func (p *part) bytes() int {
+	const overhead = 256 // the part itself, and its claim
+	lists := cap(p.values)*int(unsafe.Sizeof(any(nil))) + cap(p.ids)*int(unsafe.Sizeof(""))
+	return overhead + cap(p.calls) + lists + p.stateBytes + p.valueBytes
+}
+
+func (p *part) isFull() bool {
+	return len(p.calls) >= partBytes*p.scale || p.valueBytes >= min(max(valuesPerState*p.stateBytes, minValueBytes), maxValueBytes)
+}
+
+// Begin begins the recording at the given time, and is called once. The caller passes a pointer to the value of the
 // rules. If this value does not exist before the first call, the caller passes nil, and calls Created after the first call.
-func (r *Recording) Begin(rules *Rules, value any, now time.Time) {
-	r.rules, r.value, r.last, r.paused = rules, value, now.UnixNano(), 0
-	r.older = part{calls: r.older.calls[:0]}
-	r.newer = part{begun: r.last, scale: 1, calls: r.newer.calls[:0]}
-	if value != nil {
-		r.next()
+func (r *Recording) Begin(budget *Budget, rules *Rules, value any, now time.Time) {
+	r.rules, r.value, r.last = rules, value, now.UnixNano()
+	r.budget, r.claim = budget, &claim{owner: weak.Make(r)}
+	if value == nil {
+		budget.rotate(r, &part{begun: r.last, scale: 1})
 	}
 }
 
 // Created sets the value that the first call has created.
 func (r *Recording) Created(value any) { r.value = value }
 
-// next begins a new part with a copy of the present state, and removes the calls of the oldest part.
-func (r *Recording) next() {
+// next begins a new part with a copy of the present state, and removes the calls of the oldest part. It returns nil if the
+// state is too large.
+func (r *Recording) next() *part {
 	state, steps := deepCopy(r.value)
-	if state == nil {
-		r.paused, r.older, r.newer = pausedCalls, part{}, part{}
-		return
+	p := &part{state: state, begun: r.last, scale: 1 + steps/stepsPerPart, stateBytes: sizeOf(state)}
+	if state == nil || p.stateBytes > maxPartBytes/2 {
+		r.paused = pausedCalls - 1
+		r.budget.release(r.claim)
+		return nil
 	}
-	free := r.older.calls[:0]
-	r.older = r.newer
-	r.newer = part{state: state, begun: r.last, scale: 1 + steps/stepsPerPart, calls: free}
+	r.budget.rotate(r, p)
+	return p
 }
 
-// records returns whether the next call is recorded. It begins a new part if necessary.
-func (r *Recording) records() bool {
+// nextPart returns the part for the next call, or nil if the call is not recorded. It begins a new part if necessary.
+func (r *Recording) nextPart() *part {
+	if !r.claim.called.Load() {
+		r.claim.called.Store(true)
+	}
+	p := r.newer.Load()
 	switch {
-	case r.paused > 1:
+	case p != nil && !p.isFull():
+		return p
+	case p != nil:
+		return r.next()
+	case r.paused > 0:
 		r.paused--
-		return false
-	case r.paused == 1:
-		r.paused = 0
-		r.next()
-	case r.newer.isFull(r.last):
-		r.next()
+		return nil
+	case r.value == nil || !r.budget.mayResume():
+		return nil
 	}
-	return r.paused == 0
+	if p = r.next(); p != nil {
+		r.budget.resumed(p.bytes())
+	}
+	return p
 }
 
-func (p *part) isFull(now int64) bool {
-	return len(p.calls) >= partBytes*p.scale || p.added >= manyValues*p.scale || p.added >= fewValues*p.scale && now-p.begun >= int64(fewValuesTime)
+// settle takes the bytes by which the newer part has grown from the budget.
+func (r *Recording) settle(p *part) {
+	switch bytes := p.bytes(); {
+	case bytes > maxPartBytes:
+		r.budget.release(r.claim)
+	case bytes > p.claimed:
+		r.budget.take(r.claim, bytes+claimBytes-p.claimed)
+		p.claimed = bytes + claimBytes
+	}
 }
 
 // Add records a call before it is made. The caller passes the time that the method gets, or the zero time if the method
 // gets none. It also passes the argument that is not a number, or nil. This argument must not change any more. It stays in
 // memory as long as the recorded call, so it must be small.
 func (r *Recording) Add(call int, now time.Time, value any, numbers ...int64) {
-	if r.records() {
-		r.add(call, now, numbers)
-		r.addValue(value)
-	}
+	r.AddTwo(call, now, value, nil, numbers...)
 }
 
 // AddTwo does the same as Add for a method with two arguments that are not numbers.
 func (r *Recording) AddTwo(call int, now time.Time, first, second any, numbers ...int64) {
-	if r.records() {
-		r.add(call, now, numbers)
-		r.addValue(first)
-		r.addValue(second)
+	if p := r.add(call, now, numbers); p != nil {
+		p.addValue(first)
+		p.addValue(second)
+		r.settle(p)
 	}
 }
 
 // AddWithView does the same as Add for a method that also gets the metadata. The caller must pass the returned view to
 // the method.
 func (r *Recording) AddWithView(view wire.View, call int, now time.Time, value any, numbers ...int64) wire.View {
-	if !r.records() {
-		return view
+	w := r.watch(view) // also for a call that is not recorded, since the rules may keep the view for later calls
+	if p := r.add(call, now, numbers); p != nil {
+		p.addValue(value)
+		p.addView(seenBy(w))
+		r.settle(p)
 	}
-	r.add(call, now, numbers)
-	r.addValue(value)
-	w := r.watch(view)
-	r.newer.values = append(r.newer.values, w.seen)
 	return w
 }
 
-func (r *Recording) addValue(value any) {
+func (p *part) addValue(value any) {
 	if value != nil {
-		r.newer.values = append(r.newer.values, value)
-		r.newer.added++
+		p.values = append(p.values, value)
+		p.valueBytes += sizeOf(value)
 	}
 }
 
-func (r *Recording) add(call int, now time.Time, numbers []int64) {
-	passed := int64(0)
+func (p *part) addView(seen *View) {
+	p.values = append(p.values, seen)
+	if seen != p.seen {
+		p.seen = seen
+		p.stateBytes += sizeOf(seen)
+	}
+}
+
+// add records a call with its numbers, and returns its part. It returns nil if the call is not recorded.
+func (r *Recording) add(call int, now time.Time, numbers []int64) *part {
+	p, passed := r.nextPart(), int64(0)
 	if !now.IsZero() {
 		at := now.UnixNano()
 		passed, r.last = at-r.last, at
 	}
-	b := append(r.newer.calls, byte(call))
+	if p == nil {
+		return nil
+	}
+	b := append(p.calls, byte(call))
 	b = binary.AppendVarint(b, passed)
 	for _, n := range numbers {
 		b = binary.AppendVarint(b, n)
 	}
-	r.newer.calls = b
+	p.calls = b
+	return p
+}
+
+// noted counts the memory of something that the rules have got during a call.
+func (r *Recording) noted(bytes int) {
+	if p := r.newer.Load(); p != nil {
+		p.valueBytes += bytes
+		r.settle(p)
+	}
 }
 
 // Bool returns a bool as a number for Add.
@@ -222,33 +280,31 @@ func Choose(all []*Recording, stack string) (chosen *Recording) {
 }
 
 // Statements returns the path of the package with the rules, and Go statements that repeat the calls in a test in this package.
-// There are no statements if the state was too large.
+// There are no statements if the state was too large, or if the budget had no room.
 func (r *Recording) Statements() (rules string, statements []string) {
 	if r.given != nil {
 		return r.rules.Package, r.given
 	}
-	if r.rules == nil || r.paused > 0 {
+	newer := r.newer.Load()
+	if newer == nil {
 		return "", nil
 	}
-	parts := []*part{&r.older, &r.newer}
-	if len(r.older.calls) == 0 {
-		parts = parts[1:]
+	parts := []*part{newer}
+	if older := r.older.Load(); older != nil {
+		parts = []*part{older, newer}
 	}
 	source := newPrinter(r.rules, parts)
 	statements = source.declarations()
 	if state := parts[0].state; state != nil {
 		statements = append(statements, r.rules.Variable+" := "+source.literal(state))
 	}
-	calls := 0
+	ids := IDs{}
 	for _, p := range parts {
-		made := p.statements(r.rules.Calls, source)
-		statements, calls = append(statements, made...), calls+len(made)
-	}
-	if calls == 0 {
-		statements = append(statements, "_ = "+r.rules.Variable) // Go reports an error if a variable is not used
+		statements = append(statements, p.statements(r.rules.Calls, source)...)
+		ids = append(ids, p.ids...)
 	}
 	if source.needsIDs {
-		statements = slices.Insert(statements, 0, "ids := "+source.literal(append(append(IDs{}, r.older.ids...), r.newer.ids...)))
+		statements = slices.Insert(statements, 0, "ids := "+source.literal(ids))
 	}
 	return r.rules.Package, statements
 }

@@ -40,7 +40,7 @@ var begun = time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC)
 
 func TestStatementsRepeatCalls(t *testing.T) {
 	var r Recording
-	r.Begin(&accountRules, nil, begun)
+	r.Begin(NewBudget(time.Now), &accountRules, nil, begun)
 	r.Add(opened, begun, &payment{5})
 	r.Add(paid, begun.Add(time.Second), nil, -3, Bool(true))
 	r.Add(closed, time.Time{}, nil)
@@ -55,7 +55,7 @@ func TestStatementsRepeatCalls(t *testing.T) {
 
 func TestRecordingKeepsStateAndLastCallsInBoundedMemory(t *testing.T) {
 	var r Recording
-	r.Begin(&accountRules, nil, begun)
+	r.Begin(NewBudget(time.Now), &accountRules, nil, begun)
 	r.Add(opened, begun, &payment{0})
 	state := new(account)
 	r.Created(state)
@@ -64,7 +64,7 @@ func TestRecordingKeepsStateAndLastCallsInBoundedMemory(t *testing.T) {
 		r.Add(paid, at, nil, 1, 0)
 		state.balance, state.changed = state.balance+1, at
 	}
-	if size := cap(r.older.calls) + cap(r.newer.calls); size > 4*partBytes {
+	if size := cap(r.older.Load().calls) + cap(r.newer.Load().calls); size > 4*partBytes {
 		t.Errorf("a recording of 100,000 calls has %d bytes, want at most %d", size, 4*partBytes)
 	}
 	_, statements := r.Statements()
@@ -129,7 +129,7 @@ func TestReplayHasMetadataAndIDsThatRulesKeep(t *testing.T) {
 	var r Recording
 	generate := r.Generate(func(name string) wire.MemberID { return wire.MemberID(name + "-1") })
 	kept := &keeper{generate: generate, view: image}
-	r.Begin(&accountRules, kept, begun)
+	r.Begin(NewBudget(time.Now), &accountRules, kept, begun)
 	view := r.AddWithView(image, listed, begun, &payment{1})
 	kept.view = view
 	view.Topic("c")
@@ -193,7 +193,7 @@ type leaf struct {
 func TestRecordingPausesWhileStateIsTooLarge(t *testing.T) {
 	state := &account{payments: make([]payment, 64*maxCopied)}
 	var r Recording
-	r.Begin(&accountRules, state, begun)
+	r.Begin(NewBudget(time.Now), &accountRules, state, begun)
 	r.Add(paid, begun, nil, 1, 0)
 	if _, got := r.Statements(); got != nil {
 		t.Errorf("statements of a state that is too large = %q, want none", got)
@@ -217,7 +217,7 @@ func BenchmarkAdd(b *testing.B) {
 				state.byName[strconv.Itoa(i)] = state.leaves[i]
 			}
 			var r Recording
-			r.Begin(&accountRules, state, begun)
+			r.Begin(NewBudget(time.Now), &accountRules, state, begun)
 			at, request, image := begun, new(payment), new(View)
 			b.ReportAllocs()
 			for b.Loop() {

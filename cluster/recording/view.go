@@ -101,7 +101,8 @@ func (g *Guard) Allows(c *wire.Caller, o wire.Operation, r wire.Resource) bool {
 // memory.
 type watched struct {
 	wire.View
-	seen *View
+	recording *Recording
+	seen      weak.Pointer[View] // weak, so that the rules do not keep the View of an evicted recording alive
 }
 
 // watch wraps the image for a call of the rules. Calls with the same image share a *watched, until the garbage
@@ -110,18 +111,35 @@ func (r *Recording) watch(image wire.View) *watched {
 	if w := r.watched.Value(); w != nil && w.View == image {
 		return w
 	}
-	w := &watched{View: image, seen: new(View)}
+	w := &watched{View: image, recording: r}
 	r.watched = weak.Make(w)
 	return w
 }
 
-// seenBy returns what the rules have read in an image that they keep.
+// seenBy returns the View that has what the rules read in an image.
 func seenBy(image wire.View) *View {
-	if w, ok := image.(*watched); ok {
-		return w.seen
+	w, ok := image.(*watched)
+	if !ok {
+		return new(View)
 	}
-	return new(View)
+	seen := w.seen.Value()
+	if seen == nil {
+		seen = new(View)
+		w.seen = weak.Make(seen)
+	}
+	return seen
 }
+
+// notes returns the View for what the rules read now, or nil if the present call is not recorded.
+func (w *watched) notes() *View {
+	if w.recording.newer.Load() == nil {
+		return nil
+	}
+	return w.seen.Value()
+}
+
+// inserted counts the memory of a new element in a list of the View. A list may have room for twice its elements.
+func (w *watched) inserted(element any) { w.recording.noted(2 * sizeOf(element)) }
 
 func (w *watched) Topic(name string) (wire.Topic, bool) { return w.noteTopic(w.View.Topic(name)) }
 
@@ -130,26 +148,32 @@ func (w *watched) TopicByID(id wire.TopicID) (wire.Topic, bool) {
 }
 
 func (w *watched) noteTopic(t wire.Topic, exists bool) (wire.Topic, bool) {
-	if exists {
-		if i, known := w.seen.findTopic(t.Name); !known {
-			seen := t
-			seen.Limits = nil // the rules do not need them
-			w.seen.Topics = slices.Insert(w.seen.Topics, i, seen)
+	if seen := w.notes(); exists && seen != nil {
+		if i, known := seen.findTopic(t.Name); !known {
+			noted := t
+			noted.Limits = nil // the rules do not need them
+			seen.Topics = slices.Insert(seen.Topics, i, noted)
+			w.inserted(noted)
 		}
 	}
 	return t, exists
 }
 
 func (w *watched) TopicNames() []string {
-	w.seen.Names = w.View.TopicNames()
-	return w.seen.Names
+	names := w.View.TopicNames()
+	if seen := w.notes(); seen != nil && seen.Names == nil {
+		seen.Names = names
+		w.recording.noted(sizeOf(names))
+	}
+	return names
 }
 
 func (w *watched) Partition(topic wire.TopicID, number int32) (wire.Partition, bool) {
 	state, exists := w.View.Partition(topic, number)
-	if exists {
-		if i, known := w.seen.findPartition(topic, number); !known {
-			w.seen.Partitions = slices.Insert(w.seen.Partitions, i, Partition{topic, number, state})
+	if seen := w.notes(); exists && seen != nil {
+		if i, known := seen.findPartition(topic, number); !known {
+			seen.Partitions = slices.Insert(seen.Partitions, i, Partition{topic, number, state})
+			w.inserted(seen.Partitions[i])
 		}
 	}
 	return state, exists
@@ -160,21 +184,24 @@ func (w *watched) Access() wire.Access {
 	if access == nil {
 		return nil
 	}
-	if w.seen.Guard == nil {
-		w.seen.Guard = new(Guard)
+	if seen := w.notes(); seen != nil && seen.Guard == nil {
+		seen.Guard = new(Guard)
+		w.inserted(seen.Guard)
 	}
-	return &watchedAccess{access, w.seen.Guard}
+	return &watchedAccess{access, w}
 }
 
 type watchedAccess struct {
 	wire.Access
-	seen *Guard
+	of *watched
 }
 
 func (a *watchedAccess) Allows(c *wire.Caller, o wire.Operation, r wire.Resource) bool {
 	allowed := a.Access.Allows(c, o, r)
-	if len(a.seen.Checks) < maxChecks {
-		a.seen.Checks = append(a.seen.Checks, Check{*c, o, r, allowed})
+	if seen := a.of.notes(); seen != nil && seen.Guard != nil && len(seen.Guard.Checks) < maxChecks {
+		check := Check{*c, o, r, allowed}
+		seen.Guard.Checks = append(seen.Guard.Checks, check)
+		a.of.inserted(check)
 	}
 	return allowed
 }
