@@ -141,6 +141,9 @@ func ask(c net.Conn, q kmsg.Request) (kmsg.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q.IsFlexible() && q.Key() != kmsg.ApiVersions.Int16() && len(body) > 0 {
+		body = body[1:] // the header ends with an empty list of tagged fields
+	}
 	answer := q.ResponseKind()
 	return answer, answer.ReadFrom(body)
 }

@@ -18,6 +18,7 @@
 //	dev           compares how quickly troupe dev and Apache Kafka serve a test           dev.go
 //	cluster       measures throughput, elections and replication of a cluster             cluster.go
 //	groups        measures rebalances, commits and lag of consumer groups                 groups.go
+//	growth        measures what small events cost in a cluster of ten times the size      growth.go
 //	failover      measures how long partitions acknowledge no record while brokers fail   failover.go
 //	balance       measures how a cluster gives a new broker its share                     balance.go
 //	backup        measures speed, memory and requests of backups and restores             backup.go
@@ -58,7 +59,7 @@ func main() {
 		kafkaScenario(), clientsScenario(), transactionsScenario(), securityScenario(), mirrorMakerScenario(), streamsScenario(),
 		sharesScenario(), sideBySideScenario(), regressionScenario(), brokerScenario(), clusterScenario(), groupsScenario(),
 		failoverScenario(), balanceScenario(), backupScenario(), tieringScenario(), mirrorScenario(),
-		registryScenario(), smallScenario(), restartScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
+		registryScenario(), smallScenario(), restartScenario(), growthScenario(), devScenario(), killScenario(), joinScenario(), mutantsScenario(),
 	} {
 		root.AddCommand(s.command())
 	}
