@@ -274,3 +274,15 @@ func TestUncleanElectionCanBeAllowedAfterTheLeaderIsLost(t *testing.T) {
 		t.Errorf("log entries of ElectReported while every partition has a leader = %d, want 0", len(c.log)-entries)
 	}
 }
+
+// Each broker looks for awaited reports after each change of the metadata.
+func TestSearchForAwaitedReportsSkipsTopicsWithLeaders(t *testing.T) {
+	c := newCluster(t, 2)
+	led := c.createOn("led", ids{1})
+	c.createOn("leaderless", ids{2})
+	c.fence(true, 2)
+	c.img.topicByID(led).chunks[0] = nil // a visit of its partitions panics
+	if awaited := slices.Collect(c.img.AwaitingReportOf(1)); len(awaited) != 0 {
+		t.Errorf("partitions that wait for a report of broker 1 = %v, want none", awaited)
+	}
+}

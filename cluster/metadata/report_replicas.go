@@ -65,11 +65,8 @@ func (img *Image) awaitsReportOf(id wire.TopicID, number int32, of wire.BrokerID
 // AwaitingReportOf yields the partitions that wait for the report of a broker.
 func (img *Image) AwaitingReportOf(of wire.BrokerID) iter.Seq[wire.TopicPartition] {
 	return func(yield func(wire.TopicPartition) bool) {
-		if img.leaderless.len() == 0 {
-			return
-		}
-		for t, p := range img.hosted(of) {
-			if img.awaitsReportOf(t.id, p.number, of) && !yield(wire.TopicPartition{Topic: t.id, Partition: p.number}) {
+		for tp := range img.Leaderless() {
+			if img.awaitsReportOf(tp.Topic, tp.Partition, of) && !yield(tp) {
 				return
 			}
 		}
