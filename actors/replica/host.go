@@ -244,10 +244,11 @@ type successor struct {
 }
 
 // follow adapts this broker to a new image. It looks only at the differences, since a topic may have thousands of
-// partitions of which one has changed. If the configuration of the brokers has changed, follow updates all topics. If a
-// broker has changed, follow updates the partitions that this broker leads and that have a replica on the changed
-// broker. That replica may have another address, or may be able to join the ISR now.
+// partitions of which one has changed. If a setting of the brokers has changed that concerns partitions, follow updates
+// all topics. If a broker has changed, follow updates the partitions that this broker leads and that have a replica on the
+// changed broker. That replica may have another address, or may be able to join the ISR now.
 func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.Delta) {
+	configured := len(delta.Configs) > 0 && !image.ConfiguresPartitionsAs(h.Sys.Image.Load())
 	changed := make(map[wire.TopicID]map[int32]struct{})
 	add := func(tp wire.TopicPartition) {
 		if changed[tp.Topic] == nil {
@@ -271,7 +272,7 @@ func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		}
 	}
 	for _, t := range delta.Topics {
-		if t.Created || t.Deleted || t.Configured || len(delta.Configs) > 0 {
+		if t.Created || t.Deleted || t.Configured || configured {
 			h.reconcile(ctx, image, t.ID, nil)
 			delete(changed, t.ID)
 			continue
@@ -283,7 +284,7 @@ func (h *Host) follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		}
 		h.reconcile(ctx, image, t.ID, slices.AppendSeq(slices.Clone(t.Partitions), maps.Keys(also)))
 	}
-	if len(delta.Configs) > 0 {
+	if configured {
 		for id := range h.topics {
 			h.reconcile(ctx, image, id, nil)
 		}

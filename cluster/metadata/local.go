@@ -1,6 +1,8 @@
 package metadata
 
 import (
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/access"
@@ -59,6 +61,18 @@ func (l *Local) TopicConfig(id wire.TopicID) (TopicConfig, bool) {
 	config := l.topics.with(t)
 	config.Held = l.held(t)
 	return config, true
+}
+
+// ConfiguresPartitionsAs reports whether the settings of brokers have the same effect on partitions as in another image: topics have
+// the same defaults and holds, and replication has the same throttles.
+func (l *Local) ConfiguresPartitionsAs(other *Local) bool {
+	for _, b := range l.brokers {
+		if l.followerRate(b.ID) != other.followerRate(b.ID) {
+			return false
+		}
+	}
+	sameDefaults := reflect.DeepEqual(l.topics, other.topics) && reflect.DeepEqual(l.defaults, other.defaults)
+	return sameDefaults && l.LeaderRate() == other.LeaderRate() && slices.Equal(l.restore.holds, other.restore.holds)
 }
 
 // Value returns the value that is in force for a broker key, or false if the key has no value.

@@ -99,3 +99,27 @@ func TestLeadersOfThrottledReplicasShareRateOfFollower(t *testing.T) {
 	c.mustJoin(topics["c"], 3, 1)
 	expect("after the other leader has finished", nil, 1000)
 }
+
+func TestOnlyDefaultsOfTopicsAndRatesConfigurePartitions(t *testing.T) {
+	c := newCluster(t, 2)
+	brokerTwo := wire.ConfigResource{Type: wire.ConfigBroker, Name: "2"}
+	for _, k := range []struct {
+		res   wire.ConfigResource
+		key   string
+		alike bool
+	}{
+		{allBrokers, "max.connections", true},
+		{brokerTwo, "log.retention.ms", true},
+		{brokerOne, "log.retention.ms", false},
+		{allBrokers, "min.insync.replicas", false},
+		{allBrokers, "message.max.bytes", false},
+		{brokerOne, settings.KeyLeaderRate, false},
+		{brokerTwo, settings.KeyFollowerRate, false},
+	} {
+		before := c.img.Local(1, nil)
+		c.mustSet(k.res, k.key, "5000")
+		if got := c.img.Local(1, nil).ConfiguresPartitionsAs(before); got != k.alike {
+			t.Errorf("partitions of broker 1 are configured alike after a change of %s for %+v = %t, want %t", k.key, k.res, got, k.alike)
+		}
+	}
+}
