@@ -2,6 +2,8 @@ package group
 
 import (
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -45,6 +47,27 @@ func groupDefaults(image *metadata.Local) *group.Config {
 	c.SmallPatternsOnly = !image.SupportsLargePatterns()
 	c.NewMemberID = newMemberID
 	return &c
+}
+
+// configure informs the groups whose configuration differs between two images.
+func (g *Groups) configure(before, after *metadata.Local) {
+	was := *g.config.Load()
+	is := *groupDefaults(after)
+	g.config.Store(new(is))
+	was.NewMemberID, is.NewMemberID = nil, nil // functions are never equal
+	if !reflect.DeepEqual(was, is) {
+		g.shards.Send(&groupsConfigured{})
+		return
+	}
+	var changed []wire.GroupID
+	for _, name := range slices.Concat(before.ConfiguredGroups(), after.ConfiguredGroups()) {
+		if id := wire.GroupID(name); !slices.Equal(before.GroupSettings(id), after.GroupSettings(id)) {
+			changed = append(changed, id)
+		}
+	}
+	if changed != nil {
+		g.shards.Send(&groupsConfigured{only: changed})
+	}
 }
 
 // configOf returns the configuration of one group. The settings of the group replace those of the broker.

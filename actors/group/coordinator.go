@@ -9,6 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/actors/planted"
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/group"
+	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -69,12 +70,13 @@ func newGroupCoordinator(s *groupShard, shard *actor.PID, run *groupRun, what lo
 
 // Receive implements actor.Actor.
 func (c *groupCoordinator) Receive(ctx actor.Context) {
+	image := c.sys.Image.Load()
 	switch msg := ctx.Message().(type) {
 	case *actor.Started:
 		c.onStarted(ctx)
 	case *groupAsk:
 		c.calls[msg.call] = msg
-		c.perform(ctx, c.group.Handle(msg.request, msg.call, c.sys.Image.Load(), c.sys.Now()))
+		c.perform(ctx, c.group.Handle(msg.request, msg.call, image, c.sys.Now()))
 	case *groupCancel:
 		if _, waits := c.calls[msg.call]; waits {
 			delete(c.calls, msg.call)
@@ -87,7 +89,7 @@ func (c *groupCoordinator) Receive(ctx actor.Context) {
 	case *statesDue:
 		c.groups.askStates(ctx.Self(), msg.requests)
 	case *statesAnswered:
-		c.perform(ctx, c.group.StatesAnswered(msg.number, msg.answers, c.sys.Image.Load(), c.sys.Now()))
+		c.perform(ctx, c.group.StatesAnswered(msg.number, msg.answers, image, c.sys.Now()))
 	case *transactionEnded:
 		c.perform(ctx, c.group.EndTransaction(msg.producer, msg.commit, c.sys.Now()))
 	case *checkTopics:
@@ -105,6 +107,20 @@ func (c *groupCoordinator) Receive(ctx actor.Context) {
 	case *actor.Stopped:
 	default:
 		c.sys.UnknownMessage(c.logger.With("group", c.run.id), msg)
+	}
+	c.publishTopics(ctx, image)
+}
+
+// publishTopics shows the shard which topics the group uses. The group has seen the given image or a later one. The shard may have
+// skipped the group for a newer image meanwhile, so the coordinator then checks the topics by itself.
+func (c *groupCoordinator) publishTopics(ctx actor.Context, seen *metadata.Local) {
+	topics := c.group.Topics()
+	if published := c.run.topics.Load(); published != nil && *published == topics {
+		return
+	}
+	c.run.topics.Store(new(topics))
+	if c.sys.Image.Load() != seen {
+		c.run.checkTopics(ctx, ctx.Self())
 	}
 }
 

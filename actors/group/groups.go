@@ -75,31 +75,27 @@ func (g *Groups) Shards() *coordinator.Shards { return g.shards }
 func (g *Groups) ImageChanged(before, after *metadata.Local, delta *metadata.Delta) {
 	patternLimitChanged := g.config.Load().SmallPatternsOnly == after.SupportsLargePatterns()
 	if len(delta.Configs) > 0 || patternLimitChanged {
-		g.config.Store(groupDefaults(after))
-		g.shards.Send(&groupsConfigured{})
+		g.configure(before, after)
 	}
-	if changed, deleted := topicsDiffer(before, after, delta); changed {
-		g.shards.Send(&topicsChanged{deleted: deleted})
+	if changed := changedTopics(before, after, delta); changed != (group.TopicFilter{}) {
+		g.shards.Send(&topicsChanged{topics: changed})
 	}
 }
 
-// topicsDiffer returns whether the topics or partitions of groups may have changed, and whether any topic was deleted.
-// A change of the ACLs counts as well, since a member is assigned only topics that it may see.
-func topicsDiffer(before, after *metadata.Local, delta *metadata.Delta) (changed, deleted bool) {
-	changed = delta.ACLs && after.Access() != nil
+// changedTopics returns the topics that were created or deleted, or have got more partitions. A change of the ACLs counts as well,
+// since a member is assigned only topics that it may see.
+func changedTopics(before, after *metadata.Local, delta *metadata.Delta) (changed group.TopicFilter) {
+	if delta.ACLs && after.Access() != nil {
+		changed.AddACLs()
+	}
 	for _, t := range delta.Topics {
-		switch {
-		case t.Deleted:
-			return true, true
-		case t.Created:
-			changed = true
-		case len(t.Partitions) > 0 && !changed:
-			was, _ := before.TopicByID(t.ID)
-			is, _ := after.TopicByID(t.ID)
-			changed = was.Partitions != is.Partitions
+		was, _ := before.TopicByID(t.ID)
+		is, _ := after.TopicByID(t.ID)
+		if t.Created || t.Deleted || was.Partitions != is.Partitions {
+			changed.Add(t.Name)
 		}
 	}
-	return changed, false
+	return changed
 }
 
 // FindCoordinator returns the broker that coordinates a group. The hash of the group's name selects a partition of

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/cluster/group"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -55,6 +56,7 @@ type groupRun struct {
 	stale     atomic.Bool   // the coordinator has not handled the last checkTopics message yet
 	leaving   atomic.Bool   // the coordinator stops because its group no longer exists
 	listed    atomic.Pointer[wire.ListedGroup]
+	topics    atomic.Pointer[group.TopicFilter] // the topics that the group uses; set by the coordinator
 
 	// Only the shard uses the fields below.
 	lastBatch uint64              // number of the last batch with records of this group
@@ -78,4 +80,11 @@ func newGroupRun(id wire.GroupID, state groupRunState, listed wire.ListedGroup) 
 	run := &groupRun{Ending: system.NewEnding(), id: id, state: state}
 	run.listed.Store(&listed)
 	return run
+}
+
+// checkTopics sends a checkTopics to the group's coordinator, unless the coordinator has not handled the last one yet.
+func (run *groupRun) checkTopics(ctx actor.Context, coordinator *actor.PID) {
+	if !run.stale.Swap(true) {
+		ctx.Send(coordinator, &checkTopics{})
+	}
 }

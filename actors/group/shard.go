@@ -72,11 +72,13 @@ const (
 	sweepInterval = time.Minute
 )
 
-// topicsChanged reports a change of topics, partitions or ACLs that may concern groups; see topicsDiffer.
-type topicsChanged struct{ deleted bool }
+// topicsChanged reports a change of topics, partitions or ACLs that may concern groups; see changedTopics.
+type topicsChanged struct{ topics group.TopicFilter }
 
 // groupsConfigured reports that the configuration of groups has changed.
-type groupsConfigured struct{}
+type groupsConfigured struct {
+	only []wire.GroupID // nil: all groups
+}
 
 // groupEmitted is the result of one event in a group: the records to append, and the answers that wait for these
 // records or for earlier ones.
@@ -123,9 +125,7 @@ func (s *groupShard) Receive(ctx actor.Context) {
 	case *topicsChanged:
 		s.onTopicsChanged(ctx, msg)
 	case *groupsConfigured:
-		for _, run := range s.children {
-			ctx.Send(run.pid, msg)
-		}
+		s.onConfigured(ctx, msg)
 	case *sweepTick:
 		s.wake(ctx)
 	case *reportAsleep:
@@ -324,15 +324,27 @@ func (s *groupShard) onRefolded(ctx actor.Context, msg *groupRefolded) {
 	msg.run.End(errCoordinatorEnded)
 }
 
-// onTopicsChanged makes coordinators check the topics in the metadata, if the change may concern them. A coordinator
-// gets no second message before it has handled the first. Groups without an actor check the topics when their actor
-// starts.
+// onTopicsChanged makes coordinators check the topics in the metadata, if the change may concern them. Groups without an
+// actor check the topics when their actor starts.
 func (s *groupShard) onTopicsChanged(ctx actor.Context, msg *topicsChanged) {
 	for _, run := range s.children {
-		if msg.deleted || run.listed.Load().Type != wire.ClassicGroup {
-			if !run.stale.Swap(true) {
-				ctx.Send(run.pid, &checkTopics{})
-			}
+		if used := run.topics.Load(); used != nil && used.Overlaps(&msg.topics) {
+			run.checkTopics(ctx, run.pid)
+		}
+	}
+}
+
+// onConfigured passes a change of the configuration to coordinators. Groups without an actor get their configuration when their
+// actor starts.
+func (s *groupShard) onConfigured(ctx actor.Context, msg *groupsConfigured) {
+	if msg.only == nil {
+		for _, run := range s.children {
+			ctx.Send(run.pid, msg)
+		}
+	}
+	for _, id := range msg.only {
+		if run := s.table.find(id); run != nil && run.state == groupAwake {
+			ctx.Send(run.pid, msg)
 		}
 	}
 }

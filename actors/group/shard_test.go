@@ -16,25 +16,28 @@ import (
 // changes.
 func TestGroupsCheckTopicsOnlyIfTheirTopicsMayHaveChanged(t *testing.T) {
 	before := metadata.NewImage().Local(1, nil)
+	var orders, returns group.TopicFilter
+	orders.Add("orders")
+	returns.Add("returns")
 	for _, tc := range []struct {
-		name             string
-		delta            metadata.Delta
-		changed, deleted bool
+		name  string
+		delta metadata.TopicDelta
+		want  bool
 	}{
-		{"nothing changes", metadata.Delta{}, false, false},
-		{"the state of a partition changes", metadata.Delta{Topics: []metadata.TopicDelta{{Partitions: []int32{0}}}}, false, false},
-		{"a topic is configured", metadata.Delta{Topics: []metadata.TopicDelta{{Configured: true}}}, false, false},
-		{"a topic is created", metadata.Delta{Topics: []metadata.TopicDelta{{Created: true, Partitions: []int32{0}}}}, true, false},
-		{"a topic is deleted", metadata.Delta{Topics: []metadata.TopicDelta{{Created: true}, {Deleted: true}}}, true, true},
+		{"the state of a partition changes", metadata.TopicDelta{Name: "orders", Partitions: []int32{0}}, false},
+		{"the topic is configured", metadata.TopicDelta{Name: "orders", Configured: true}, false},
+		{"the topic is created", metadata.TopicDelta{Name: "orders", Created: true, Partitions: []int32{0}}, true},
+		{"the topic is deleted", metadata.TopicDelta{Name: "orders", Deleted: true}, true},
 	} {
-		if changed, deleted := topicsDiffer(before, before, &tc.delta); changed != tc.changed || deleted != tc.deleted {
-			t.Errorf("%s: changed = %t, deleted = %t, want %t, %t", tc.name, changed, deleted, tc.changed, tc.deleted)
+		changed := changedTopics(before, before, &metadata.Delta{Topics: []metadata.TopicDelta{tc.delta}})
+		if own, other := changed.Overlaps(&orders), changed.Overlaps(&returns); own != tc.want || other {
+			t.Errorf("%s: groups of the topic check = %t, others check = %t, want %t, false", tc.name, own, other, tc.want)
 		}
 	}
 	// With an authorizer, the ACLs decide which topics the members of a group get.
 	guarded := metadata.NewImage().Local(1, map[string]string{"authorizer.class.name": "StandardAuthorizer"})
 	for view, want := range map[*metadata.Local]bool{before: false, guarded: true} {
-		if changed, _ := topicsDiffer(view, view, &metadata.Delta{ACLs: true}); changed != want {
+		if changed := changedTopics(view, view, &metadata.Delta{ACLs: true}) != (group.TopicFilter{}); changed != want {
 			t.Errorf("with an authorizer: %t; new ACLs count as a change of the topics = %t, want %t", want, changed, want)
 		}
 	}

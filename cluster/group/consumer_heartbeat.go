@@ -270,6 +270,7 @@ func (c *consumerGroup) updateMetadata(t *turn, m *consumerMember, metadata memb
 	}
 	sub := m.sub
 	if sub == nil || !slices.Equal(metadata.topics, sub.names) || metadata.pattern != sub.patternText() {
+		c.subs.view = t.view // the group has not seen the changes of topics that it did not use: see Group.Topics
 		sub = c.subs.add(metadata.topics, metadata.pattern)
 		if m.sub != nil {
 			c.subs.release(m.sub, m.id)

@@ -220,7 +220,8 @@ func (g *Group) Cancel(call Call, now time.Time) Effects {
 	return g.effects(t)
 }
 
-// TopicsChanged handles a new metadata image in which topics or partitions have changed.
+// TopicsChanged handles a new metadata image in which topics or partitions have changed. The caller may skip an image in which
+// none of the results of Topics has changed.
 func (g *Group) TopicsChanged(view wire.View, now time.Time) Effects {
 	t := &turn{view: view, now: now}
 	g.deleteOffsetsOfDeletedTopics(t)

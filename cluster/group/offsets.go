@@ -12,6 +12,7 @@ import (
 // offsets has the committed offsets of a group. The groups of one coordinator may have a million offsets.
 type offsets struct {
 	topics map[string]*topicOffsets // by name; a topic without offsets has no entry
+	named  TopicFilter              // all topics that have ever had an entry
 	// For each producer with an open transaction, the field "transactions" counts the pending offsets of each partition.
 	transactions map[wire.ProducerID]map[namedPartition]int
 	numbered     uint64 // number of the last PendingCommit
@@ -93,6 +94,7 @@ func (o *offsets) topic(name string) *topicOffsets {
 	if topic == nil {
 		topic = &topicOffsets{name: strings.Clone(name), partitions: map[int32]committedOffset{}}
 		o.topics[topic.name] = topic
+		o.named.Add(name)
 	}
 	return topic
 }
@@ -232,7 +234,7 @@ func (topic *topicOffsets) checkDeleted(view wire.View) (deleted bool) {
 func (g *Group) deleteOffsetsOfDeletedTopics(t *turn) {
 	for _, topic := range g.offsets.sorted() {
 		if topic.checkDeleted(t.view) && !g.offsets.deleteTopic(t, g.id, topic) {
-			return // the next metadata image or the next expiry check deletes the rest
+			return // the next change of a topic of the group, or the next expiry check, deletes the rest
 		}
 	}
 }

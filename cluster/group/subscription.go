@@ -25,7 +25,8 @@ type subscription struct {
 type subscriptions struct {
 	byKey    map[string]*subscription
 	patterns map[string]*pattern
-	view     wire.View // metadata image in which the topics were looked up; nil before the first image
+	named    TopicFilter // all topics that a subscription has ever named
+	view     wire.View   // metadata image in which the topics were looked up; nil before the first image
 	// stale is true if subscriptions.topics must be computed again, because a subscription or the metadata image has
 	// changed.
 	stale bool
@@ -79,6 +80,9 @@ func (s *subscriptions) add(names []string, text string) *subscription {
 		return sub
 	}
 	sub := &subscription{key: key, names: names, members: 1}
+	for _, name := range names {
+		s.named.Add(name)
+	}
 	if text != "" {
 		p := s.patterns[text]
 		if p == nil {

@@ -47,9 +47,10 @@ func (b *broker) updateImage(view *image) {
 	if b.process == nil || view.version <= b.image.version {
 		return
 	}
+	changed := view.changedSince(b.image)
 	b.image = view
 	if b.shard != nil {
-		b.shard.topicsChanged()
+		b.shard.topicsChanged(&changed)
 	}
 }
 

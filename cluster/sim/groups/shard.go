@@ -99,9 +99,11 @@ func (s *shard) coordinator(id wire.GroupID) *coordinator {
 	return c
 }
 
-func (s *shard) topicsChanged() {
+// topicsChanged informs the groups that may use one of the changed topics.
+func (s *shard) topicsChanged(changed *group.TopicFilter) {
 	for _, c := range slices.Clone(s.coordinators) {
-		if !s.loading && !s.ended && s.broker.w.mutant != TopicsUntold {
+		used := c.group.Topics()
+		if used.Overlaps(changed) && !s.loading && !s.ended && s.broker.w.mutant != TopicsUntold {
 			c.perform(c.group.TopicsChanged(s.broker.image, s.broker.clock()))
 		}
 	}

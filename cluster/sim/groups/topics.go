@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/troupe-mq/troupe/cluster/group"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/rights/rightstest"
 )
@@ -24,6 +25,18 @@ const foundingVersion = 2
 type namedPartition struct {
 	topic     string
 	partition int32
+}
+
+// changedSince returns the topics that differ from those of an earlier image.
+func (i *image) changedSince(earlier *image) (changed group.TopicFilter) {
+	for _, name := range slices.Concat(earlier.names, i.names) {
+		was, _ := earlier.Topic(name)
+		is, _ := i.Topic(name)
+		if was.ID != is.ID || was.Partitions != is.Partitions {
+			changed.Add(name)
+		}
+	}
+	return changed
 }
 
 // with returns the next image, after a change of the topics.
