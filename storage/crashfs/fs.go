@@ -329,7 +329,23 @@ func (f *FS) SyncDir(name string) error {
 		if err != nil {
 			return false, pathError("syncdir", name, err)
 		}
-		f.syncNames(n)
+		f.syncNames(func(r *nameOperation) bool { return r.in(n) })
+		return true, nil
+	})
+}
+
+// SyncTree makes all files and names in and below a directory durable, as syncfs does for the root of a volume.
+func (f *FS) SyncTree(name string) error {
+	return f.change(func() (bool, error) {
+		n, err := f.find(name)
+		if err != nil {
+			return false, pathError("syncfs", name, err)
+		}
+		dirs := map[*node]bool{}
+		n.syncTree(dirs)
+		f.syncNames(func(r *nameOperation) bool {
+			return slices.ContainsFunc(r.changes, func(c nameChange) bool { return dirs[c.dir] })
+		})
 		return true, nil
 	})
 }

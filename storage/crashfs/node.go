@@ -204,11 +204,23 @@ func (r *nameOperation) buildsOn(earlier *nameOperation) bool {
 	})
 }
 
-// syncNames makes the operations in dir durable, and also the earlier operations that they depend on (buildsOn).
-func (f *FS) syncNames(dir *node) {
+// syncTree syncs all files in and below n, and adds the directories to a set.
+func (n *node) syncTree(dirs map[*node]bool) {
+	if n.entries == nil {
+		n.sync()
+		return
+	}
+	dirs[n] = true
+	for _, child := range n.entries {
+		child.syncTree(dirs)
+	}
+}
+
+// syncNames makes some operations durable, and also the earlier operations that they depend on (buildsOn).
+func (f *FS) syncNames(wanted func(*nameOperation) bool) {
 	needed := make([]bool, len(f.names))
 	for i := len(f.names) - 1; i >= 0; i-- {
-		needed[i] = needed[i] || f.names[i].in(dir)
+		needed[i] = needed[i] || wanted(f.names[i])
 		for j := 0; needed[i] && j < i; j++ {
 			needed[j] = needed[j] || f.names[i].buildsOn(f.names[j])
 		}

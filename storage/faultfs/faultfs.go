@@ -203,12 +203,7 @@ func (f *FS) call(k Kind, name string) *activeRule {
 			failing = r
 		}
 	}
-	var closed []*Gate
-	for _, g := range f.gates {
-		if (slices.Contains(g.kinds, k) || slices.Contains(g.kinds, Any)) && g.match(name) {
-			closed = append(closed, g)
-		}
-	}
+	closed := f.gatesOf(k, name)
 	var delay time.Duration
 	if k == Sync || k == SyncDir {
 		for dir, slow := range f.slow {
@@ -221,14 +216,36 @@ func (f *FS) call(k Kind, name string) *activeRule {
 	if delay > 0 {
 		<-time.NewTimer(delay).C
 	}
-	for _, g := range closed {
+	await(closed)
+	return failing
+}
+
+// AwaitGates waits as long as gates would hold back a call. It is for calls that cover several files.
+func (f *FS) AwaitGates(k Kind, name string) {
+	f.mu.Lock()
+	closed := f.gatesOf(k, name)
+	f.mu.Unlock()
+	await(closed)
+}
+
+// gatesOf returns the gates that select a call. The caller holds the mutex.
+func (f *FS) gatesOf(k Kind, name string) (gates []*Gate) {
+	for _, g := range f.gates {
+		if (slices.Contains(g.kinds, k) || slices.Contains(g.kinds, Any)) && g.match(name) {
+			gates = append(gates, g)
+		}
+	}
+	return gates
+}
+
+func await(gates []*Gate) {
+	for _, g := range gates {
 		select {
 		case g.arrived <- struct{}{}:
 		default:
 		}
 		<-g.released
 	}
-	return failing
 }
 
 // check counts a call that is not a write. It returns an error if a rule makes the call fail.

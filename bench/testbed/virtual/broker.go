@@ -22,6 +22,8 @@ type Broker struct {
 	Config    config.Config
 	SyncDelay time.Duration         // time for each sync
 	WrapFS    func(disk.FS) disk.FS // adds faults that faultfs lacks; may be nil
+	Files     int                   // limit of open files
+	Devices   *Devices              // nil: the disks have no budget, and no syncfs
 
 	world  *World
 	mounts sync.Map // objects.Store by URL

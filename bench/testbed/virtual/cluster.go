@@ -34,7 +34,7 @@ func (w *World) NewCluster(brokers int, settings map[string]string) *Cluster {
 
 // Add returns a further broker, which joins the founder once it is started. Broker 3 of the second cluster runs on 127.0.2.3.
 func (c *Cluster) Add() *Broker {
-	b := &Broker{ID: int32(len(c.Brokers) + 1), Config: config.Default(), world: c.World, disk: crashfs.New()}
+	b := &Broker{ID: int32(len(c.Brokers) + 1), Config: config.Default(), Files: 4096, world: c.World, disk: crashfs.New()}
 	b.Host = fmt.Sprintf("127.0.%d.%d", c.number, b.ID)
 	b.Config.Listeners, b.Config.Cluster, b.Config.Admin = config.ListenAt(b.Host+":9092"), b.Host+":7946", config.AdminOff
 	b.Config.Data, b.Config.Static = []string{Data}, map[string]string{}

@@ -2,7 +2,8 @@
 //
 //	World ---- Cluster ---- Broker ---- process: node.Start, as in "troupe broker"
 //	  |                       |            |-- faultfs: slow, hanging or full
-//	  |-- stores              |            '-- sockets, which end with the process
+//	  |                       |            '-- sockets, which end with the process
+//	  |-- stores              |-- Devices: the operations and bytes that each disk manages in a second
 //	  '-- Network             '-- crashfs: what a kill or a power cut leaves
 //
 // Virtual time advances only while all goroutines wait, and a wait for a sync.Mutex does not count. So no code may hold a mutex while it

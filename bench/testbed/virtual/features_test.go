@@ -26,6 +26,9 @@ type features struct {
 	JournalBlocks  int // size of the ring; 0: no journal
 
 	Latency, SyncDelay time.Duration
+	Budget             virtual.Budget // of each disk
+	Bandwidth          int64          // bytes per second from each broker
+	Files              int            // limit of open files; 0: the default of package virtual
 
 	Transactions, Groups, Shares   bool
 	Compaction, Retention, Tiering bool
@@ -42,7 +45,8 @@ func chooseFeatures(seed uint64) features {
 		Latency: time.Duration(pick(rng, 1, 1, 5, 20)) * time.Millisecond, SyncDelay: time.Duration(pick(rng, 1, 5, 30)) * time.Millisecond,
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
 		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(), JournalBlocks: pick(rng, 4, 8, 16, 64),
-		Registry: on(),
+		Registry: on(), Budget: virtual.Budget{Operations: pick[int64](rng, 300, 3000), Bytes: 16 << 20},
+		Bandwidth: pick[int64](rng, 1<<20, 100<<20), Files: pick(rng, 0, 0, 64),
 	}
 	if len(f.topics()) < 3 {
 		f.Disks = 1 // only a disk with several logs gets a journal

@@ -108,5 +108,5 @@ func (q *inbox[T]) SetReadDeadline(t time.Time) error {
 
 func (q *inbox[T]) SetDeadline(t time.Time) error { return q.SetReadDeadline(t) }
 
-// SetWriteDeadline does nothing, because writes never wait.
+// SetWriteDeadline does nothing, because an inbox has no limit.
 func (*inbox[T]) SetWriteDeadline(time.Time) error { return nil }

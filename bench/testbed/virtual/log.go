@@ -34,6 +34,13 @@ func (l *Log) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// Lines returns all lines so far. The caller must not change them.
+func (l *Log) Lines() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lines
+}
+
 // Reset makes Summary leave out the lines so far.
 func (l *Log) Reset() {
 	l.mu.Lock()

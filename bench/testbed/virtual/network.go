@@ -27,6 +27,8 @@ type Network struct {
 	// FloodBytes is far more than the test sends. Brokers that answer each other without end reach it. The test then fails, and the
 	// network stays down, because each virtual second would take a long real time.
 	FloodBytes int64
+	// Bandwidth is the number of bytes that a broker can send to all other brokers in a second; 0: no limit.
+	Bandwidth int64
 
 	sent atomic.Int64 // bytes on all connections
 
@@ -35,6 +37,7 @@ type Network struct {
 	sockets   map[string]*packetConn // by address
 	conns     map[*conn]bool         // ends that are open
 	cuts      map[*cut]bool
+	cards     map[string]*card // by host
 }
 
 type cut struct{ a, b string }
@@ -43,6 +46,7 @@ func newNetwork() *Network {
 	return &Network{
 		Latency: time.Millisecond, FloodBytes: 8 << 20,
 		listeners: map[string]*listener{}, sockets: map[string]*packetConn{}, conns: map[*conn]bool{}, cuts: map[*cut]bool{},
+		cards: map[string]*card{},
 	}
 }
 
@@ -73,6 +77,27 @@ func (n *Network) separates(a, b string) bool {
 		}
 	}
 	return false
+}
+
+// card is the network card of a broker, through which it sends to other brokers.
+type card struct {
+	queue
+	sent atomic.Int64 // bytes
+}
+
+// cardOf returns the card of a host. The caller holds the lock.
+func (n *Network) cardOf(host string) *card {
+	if n.cards[host] == nil {
+		n.cards[host] = new(card)
+	}
+	return n.cards[host]
+}
+
+// Sent returns the number of bytes that a broker has sent to other brokers over TCP.
+func (n *Network) Sent(host string) int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.cardOf(host).sent.Load()
 }
 
 func (n *Network) flooded() bool { return n.sent.Load() > n.FloodBytes }
@@ -171,6 +196,9 @@ func (e *endpoint) connect(address string) (*conn, syscall.Errno) {
 	there, back := &inbox[[]byte]{latency: n.Latency}, &inbox[[]byte]{latency: n.Latency}
 	dialing := &conn{owner: e, peer: l.owner, local: from, remote: l.address, inbox: back, out: there}
 	accepted := &conn{owner: l.owner, peer: e, local: l.address, remote: from, inbox: there, out: back}
+	if e.host != ClientHost {
+		dialing.card, accepted.card = n.cardOf(e.host), n.cardOf(l.owner.host)
+	}
 	if !l.dialed.put(accepted) {
 		return nil, syscall.ECONNREFUSED
 	}

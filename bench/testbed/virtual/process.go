@@ -42,7 +42,7 @@ func newProcess(b *Broker) *process {
 	p.reach, p.die = context.WithCancel(context.Background())
 	p.faults.Slow("/", b.SyncDelay)
 	p.options = node.Options{
-		FS: p.faults, Logger: b.world.Log.logger(b.Host, p), BootID: fmt.Sprint("boot-", b.boots), Files: 4096, Memory: 1 << 30,
+		FS: p.faults, Logger: b.world.Log.logger(b.Host, p), BootID: fmt.Sprint("boot-", b.boots), Files: b.Files, Memory: 1 << 30,
 		Dialer: p.sockets, SourceDialer: p.sockets.DialContext,
 		Listen: func(address string) (net.Listener, error) { return p.sockets.listen(address), nil },
 		OpenStore: func(url string, _ objects.Access) (objects.Store, error) {
@@ -51,6 +51,9 @@ func newProcess(b *Broker) *process {
 	}
 	if b.WrapFS != nil {
 		p.options.FS = b.WrapFS(p.faults)
+	}
+	if b.Devices != nil {
+		p.options.FS = deviceFS{FS: p.options.FS, devices: b.Devices, faults: p.faults, disk: b.disk}
 	}
 	return p
 }

@@ -79,9 +79,10 @@ func (s *scenario) expectProgressExcept(excused func(client string) bool, check 
 	}
 }
 
-// oneFaultyBroker keeps a fault long enough to check progress and honesty.
+// oneFaultyBroker keeps a fault long enough to check progress and honesty, and checks calm after it.
 func (s *scenario) oneFaultyBroker() {
 	victim := s.aim()
+	defer s.expectCalmAfterFault()
 	defer s.strike(victim)()
 	s.expectProgress("progress", progressLimit+time.Duration(pick(s.rng, 5, 5, 25))*time.Second)
 	s.checkNoOutdatedEnd(victim)

@@ -32,6 +32,7 @@ var (
 //	safety     the promises of cluster/GUARANTEES.md hold (safety_test.go)
 //	progress   with one faulty broker, the clients of topics with three replicas go on (progress_test.go)
 //	honesty    if health says that the cluster survives a further failure, it does (progress_test.go)
+//	calm       a fault that has ended causes no election, and no exit from an ISR (calm_test.go)
 //
 // The seed does not fix the order of goroutines, so a failure may need several runs to show again.
 func TestRandomFaultsBreakNoGuarantee(t *testing.T) {
@@ -95,7 +96,10 @@ func play(t *testing.T, seed uint64, f features, faults func(*scenario)) {
 }
 
 func newScenario(w *virtual.World, f features, rng *rand.Rand) *scenario {
-	w.Patience, w.Network.Latency, w.Network.FloodBytes = 3*time.Minute, f.Latency, 1<<28
+	w.Patience = 3 * time.Minute
+	w.Network.Latency = f.Latency
+	w.Network.Bandwidth = f.Bandwidth
+	w.Network.FloodBytes = 1 << 28
 	return &scenario{Cluster: w.NewCluster(0, f.settings()), features: f, rng: rng, shelves: map[*virtual.Broker]*shelf{}, spoiled: map[string]bool{}}
 }
 
@@ -137,6 +141,8 @@ func (s *scenario) playRound() {
 		s.wrongDisk()
 	case n < 80:
 		s.spoilJournal()
+	case n < 85:
+		s.shortStall()
 	default:
 		s.operate()
 	}
@@ -146,6 +152,8 @@ func (s *scenario) playRound() {
 func (s *scenario) join() {
 	b := s.Add()
 	b.Config.Data, b.SyncDelay = []string{virtual.Data, "/disk2"}[:s.Disks], s.SyncDelay
+	b.Devices = virtual.NewDevices(s.Budget)
+	b.Files = cmp.Or(s.Files, b.Files)
 	s.countFrames(b)
 	s.equip(b)
 	s.start(b)

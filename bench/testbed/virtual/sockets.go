@@ -6,7 +6,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
+	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 type listener struct {
@@ -40,6 +43,8 @@ type conn struct {
 	local, remote net.Addr
 	out           *inbox[[]byte]
 	unread        []byte // rest of the last item of the inbox
+	card          *card  // nil in the connections of clients
+	writeDeadline atomic.Pointer[time.Time]
 }
 
 func (c *conn) Read(p []byte) (n int, err error) {
@@ -55,13 +60,38 @@ func (c *conn) Read(p []byte) (n int, err error) {
 	return n, nil
 }
 
-func (c *conn) Write(p []byte) (int, error) {
-	network := c.owner.network
-	network.sent.Add(int64(len(p)))
-	if !network.flooded() && !c.out.put(bytes.Clone(p)) {
-		return 0, &net.OpError{Op: "write", Net: "tcp", Addr: c.remote, Err: os.NewSyscallError("write", syscall.EPIPE)}
+// packetBytes is the most that a connection sends before the other connections of its broker get their turn.
+const packetBytes = 16 << 10
+
+func (c *conn) Write(p []byte) (n int, err error) {
+	for packet := range slices.Chunk(p, packetBytes) {
+		if err := c.send(packet); err != nil {
+			return n, &net.OpError{Op: "write", Net: "tcp", Addr: c.remote, Err: err}
+		}
+		n += len(packet)
 	}
-	return len(p), nil
+	return n, nil
+}
+
+func (c *conn) send(packet []byte) error {
+	network, size := c.owner.network, int64(len(packet))
+	if deadline := c.writeDeadline.Load(); deadline != nil && !deadline.IsZero() && time.Now().After(*deadline) {
+		return os.ErrDeadlineExceeded
+	}
+	if c.card != nil {
+		c.card.sent.Add(size)
+		c.card.serve(timeFor(size, network.Bandwidth))
+	}
+	network.sent.Add(size)
+	if !network.flooded() && !c.out.put(bytes.Clone(packet)) {
+		return os.NewSyscallError("write", syscall.EPIPE)
+	}
+	return nil
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	c.writeDeadline.Store(&t)
+	return nil
 }
 
 func (c *conn) Close() error {
