@@ -41,7 +41,7 @@ func TestRandomLoadsLeaveClusterCalm(t *testing.T) {
 
 func chooseLimits(rng *rand.Rand) features {
 	f := plain(3)
-	f.JournalBlocks = pick(rng, 256, 4096)
+	f.JournalBlocks = pick(rng, 128, 1024)
 	f.Budget = virtual.Budget{Operations: pick[int64](rng, 150, 300), Bytes: pick[int64](rng, 4<<20, 16<<20)}
 	f.Bandwidth = pick[int64](rng, 2<<20, 16<<20)
 	f.Files = pick(rng, 1<<10, 1<<16)
@@ -61,7 +61,7 @@ func (s *scenario) startCrowd(partitions int32) busy {
 	defer s.watchCalm()()
 	s.createTopic(topic{name: crowdTopic, partitions: partitions, replicas: 3, configs: map[string]string{"internal.segment.bytes": "100000000"}})
 	b := busy{s, newCrowd(s.load, partitions)}
-	b.crowd.writeToAll()
+	b.crowd.write(max(partitions, int32(s.JournalBlocks)), smallRecord) // creates the files of all logs, and the journals
 	b.awaitSettled()
 	return b
 }

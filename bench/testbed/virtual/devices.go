@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
@@ -28,13 +29,27 @@ type Devices struct {
 
 	mu     sync.Mutex
 	budget Budget
-	queues map[string]*queue // by directory in the root
-	dirty  map[string]int64  // unsynced bytes, by file
+	queues map[string]*queue    // by directory in the root
+	dirty  map[string]dirtyFile // by name
+}
+
+// dirtyFile describes the writes to a file that wait in the page cache.
+type dirtyFile struct {
+	bytes int64
+	since time.Time
+}
+
+// cached returns the bytes that still wait. Linux writes them after 30 seconds, and the budget does not pay for that.
+func (f dirtyFile) cached() int64 {
+	if time.Since(f.since) > 30*time.Second {
+		return 0
+	}
+	return f.bytes
 }
 
 // NewDevices returns disks that each have the same budget.
 func NewDevices(budget Budget) *Devices {
-	return &Devices{budget: budget, queues: map[string]*queue{}, dirty: map[string]int64{}}
+	return &Devices{budget: budget, queues: map[string]*queue{}, dirty: map[string]dirtyFile{}}
 }
 
 // SetBudget changes the budget of all disks.
@@ -47,16 +62,19 @@ func (d *Devices) SetBudget(budget Budget) {
 func (d *Devices) addDirty(name string, bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if bytes > 0 {
-		d.dirty[name] += bytes
+	f := d.dirty[name]
+	if f.cached() == 0 {
+		f = dirtyFile{since: time.Now()}
 	}
+	f.bytes += bytes
+	d.dirty[name] = f
 }
 
 func (d *Devices) takeDirty(name string) (bytes int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	defer delete(d.dirty, name)
-	return d.dirty[name]
+	return d.dirty[name].cached()
 }
 
 // writeBack waits until the disk has the unsynced bytes of a file or directory. That takes at least one operation. Other callers get
@@ -121,8 +139,8 @@ func (v deviceVolume) Sync() error {
 	devices.mu.Lock()
 	dirty := maps.Clone(devices.dirty)
 	devices.mu.Unlock()
-	for name := range dirty {
-		if _, err := v.fsys.disk.Stat(name); os.IsNotExist(err) {
+	for name, f := range dirty {
+		if _, err := v.fsys.disk.Stat(name); os.IsNotExist(err) || f.cached() == 0 {
 			devices.takeDirty(name)
 		} else if isBelow(name) {
 			devices.writeBack(name)

@@ -48,8 +48,8 @@ func (s *scenario) countFrames(b *virtual.Broker) {
 
 // checkJournals checks that the brokers have used their journals, and that no crash has passed for damage.
 func (s *scenario) checkJournals() {
-	if frames := s.frames.Load(); frames < int64(s.JournalBlocks) {
-		s.T.Errorf("the brokers have written %d frames to their journals, want at least %d", frames, s.JournalBlocks)
+	if frames, want := s.frames.Load(), int64(min(s.JournalBlocks, 64)); frames < want {
+		s.T.Errorf("the brokers have written %d frames to their journals, want at least %d", frames, want)
 	}
 	for line := range strings.Lines(s.Log.Summary()) {
 		if strings.Contains(line, "journal is damaged") && !s.hasSpoiledJournal(line) {

@@ -111,9 +111,6 @@ func (c *crowd) write(records int32, size int) {
 	}
 }
 
-// writeToAll gives each partition a record, so that its files exist.
-func (c *crowd) writeToAll() { c.write(c.partitions, smallRecord) }
-
 // takeWaits returns how long the records have waited that were acknowledged since the last call.
 func (c *crowd) takeWaits() []time.Duration {
 	c.mu.Lock()
