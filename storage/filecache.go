@@ -20,7 +20,7 @@ type fileCache struct {
 	limit   int
 	metrics *Metrics
 
-	count atomic.Int32 // length of ring, readable without the mutex
+	unsynced atomic.Int32 // number of files that stay open because they have unsynced writes
 
 	mu   sync.Mutex
 	ring []*openFile // cached files
@@ -82,7 +82,6 @@ func (c *fileCache) open(slot *fileSlot, name string) (*openFile, error) {
 	f.index = len(c.ring)
 	c.ring = append(c.ring, f)
 	dropped := c.sweep()
-	c.count.Store(int32(len(c.ring)))
 	c.mu.Unlock()
 	for _, f := range dropped {
 		f.Release()
@@ -117,11 +116,15 @@ func (c *fileCache) remove(f *openFile) {
 	c.ring[f.index].index = f.index
 	c.ring[last] = nil
 	c.ring = c.ring[:last]
-	c.count.Store(int32(last))
 }
 
-// atLimit returns whether the cache has reached its limit.
-func (c *fileCache) atLimit() bool { return int(c.count.Load()) >= c.limit }
+// unsyncedShare returns how much of their part of the cache the files with unsynced writes use. A quarter stays for other files.
+func (c *fileCache) unsyncedShare() float64 {
+	return float64(c.unsynced.Load()) / (float64(c.limit) * 3 / 4)
+}
+
+// atLimit returns whether no further file with unsynced writes should stay open.
+func (c *fileCache) atLimit() bool { return c.unsyncedShare() >= 1 }
 
 // evict removes the slot's file from the cache. The file is closed when its last reference is released.
 func (c *fileCache) evict(slot *fileSlot) {

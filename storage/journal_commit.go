@@ -65,10 +65,11 @@ func (c *committer) take() (frame journal.Frame, accepting bool) {
 // is offline.
 func (c *committer) commit(frame journal.Frame) {
 	d := c.journal.dir
-	began := d.cfg.Now()
+	d.beginSync(journalSyncs)
 	if c.err == nil {
 		c.err = c.write(frame)
 	}
+	took := d.endSync(journalSyncs)
 	if c.err != nil {
 		c.journal.setAccepting(false)
 		for _, waiting := range c.commits {
@@ -76,12 +77,8 @@ func (c *committer) commit(frame journal.Frame) {
 		}
 		return
 	}
-	took := d.cfg.Now().Sub(began)
 	d.metrics.JournalAppends.Add(float64(len(c.commits)))
 	d.metrics.JournalSeconds.Observe(took.Seconds())
-	if took >= slowSync/2 { // the many fast frames would hide slow syncs of segments
-		d.NoteSync(took)
-	}
 	if slices.ContainsFunc(c.commits, commit.awaited) {
 		d.noteCommit(took)
 	}

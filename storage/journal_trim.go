@@ -60,10 +60,17 @@ func (t *trimmer) step() error {
 		return t.begin()
 	case !accepting || !d.Writable() || t.lap.age(head, d.cfg.JournalBytes, d.cfg.Now()) >= longestLap:
 		return t.end()
-	case used >= d.cfg.JournalBytes/2 || used > 0 && since >= trimAfter:
+	case used >= d.cfg.JournalBytes/2 || used > 0 && (since >= trimAfter || t.needsFiles()):
 		return t.trim(head, since)
 	}
 	return nil
+}
+
+// needsFiles returns whether a trim should begin early, before files with unsynced writes have to be closed. Only a sync of the whole volume
+// covers closed files, and a slow disk would need too long for that.
+func (t *trimmer) needsFiles() bool {
+	d := t.dir
+	return d.files.unsyncedShare() >= 0.5 && !d.syncer.rate().isQuick(t.journal.unsettledLogs())
 }
 
 // upgradeFormat gives the directory data format 2, in which a missing checkpoint is damage.
@@ -169,7 +176,8 @@ func (t *trimmer) settleAll(pause time.Duration) bool {
 	for rest := t.journal.unsettledEntries(); len(rest) > 0; {
 		n := min(len(rest), syncFilesMax)
 		if t.isUrgent() {
-			n = len(rest)
+			n = min(len(rest), t.dir.syncer.rate().piece())
+			pause = 0
 		}
 		for _, e := range rest[:n] {
 			t.dir.syncer.request(e.log)
@@ -186,14 +194,13 @@ func (t *trimmer) settleAll(pause time.Duration) bool {
 	return true
 }
 
-// isUrgent returns whether one round of the syncer should take all logs. If dirty files were closed, each round syncs the whole
-// volume anyway.
+// isUrgent returns whether the trim should go on without pauses, because the ring ends, or room in the ring or open files run out.
 func (t *trimmer) isUrgent() bool {
-	d, j := t.dir, t.journal
+	j := t.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	tight, late := j.buffer.Used() >= j.next.Bytes/8*7, d.cfg.Now().Sub(t.trimmed) >= trimAfter*3/4
-	return !j.accepting || tight || late || d.files.atLimit()
+	tight := j.buffer.Used() >= j.next.Bytes/8*7
+	return !j.accepting || tight || t.dir.files.unsyncedShare() >= 0.75
 }
 
 func (j *sharedJournal) unsettledEntries() (all []logEntries) {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage/disk"
@@ -12,7 +13,12 @@ import (
 
 // OverdueAfter is the time after which an unfinished disk operation is overdue. A disk that hangs returns no error, and
 // may hang for one file only. So a directory lists all its operations while they run (watched_fs.go).
+//
+// A healthy disk can need any time for a large operation: a sync of the whole volume, or of more than largeSyncBytes. Its time
+// begins anew whenever another sync succeeds. If only a large sync is stuck, the disk counts as slow (sync_time.go).
 const OverdueAfter = 10 * time.Second
+
+const largeSyncBytes = 1 << 20
 
 // Operation is a call to the file system.
 type Operation struct {
@@ -26,12 +32,20 @@ func (op Operation) Complaint() string {
 }
 
 // Overdue returns the oldest operation in the directory that has been running for OverdueAfter. It never waits for the disk.
-//
-// Operations do not read the clock. Their time counts from the first call of Overdue that sees them, so the broker calls
-// Overdue with each heartbeat. An offline directory has no overdue operation, because the broker does not use it any more.
 func (d *Dir) Overdue() (Operation, bool) {
-	op, age := d.running.oldest(d.cfg.Now())
-	return op, age >= OverdueAfter && d.Err() == nil
+	op, age := d.Oldest()
+	return op, age >= OverdueAfter
+}
+
+// Oldest returns the oldest running operation in the directory, and its age.
+//
+// Operations do not read the clock. Their time counts from the first call that sees them, so the broker calls Oldest
+// with each heartbeat. An offline directory has no such operation, because the broker does not use it any more.
+func (d *Dir) Oldest() (Operation, time.Duration) {
+	if d.Err() != nil {
+		return Operation{}, 0
+	}
+	return d.running.oldest(d.cfg.Now())
 }
 
 // FS returns the file system for other files in the directory, such as the metadata log. Overdue covers its operations.
@@ -39,7 +53,10 @@ func (d *Dir) FS() disk.FS { return d.fsys }
 
 // operations has the running operations of a directory. They are spread over several lists, so that goroutines rarely wait
 // for each other.
-type operations [16]operationList
+type operations struct {
+	lists  [16]operationList
+	synced atomic.Int64 // number of syncs that have succeeded
+}
 
 type operationList struct {
 	mu    sync.Mutex
@@ -51,7 +68,9 @@ type operationList struct {
 type operationSlot struct {
 	Operation
 
-	seen time.Time // when oldest first saw the operation, or zero
+	large  bool      // see OverdueAfter
+	seen   time.Time // when oldest first saw the operation, or last saw progress beside a large one; or zero
+	synced int64     // operations.synced at that time
 }
 
 // runningOperation is the place of an operation in the lists.
@@ -62,14 +81,28 @@ type runningOperation struct {
 
 // begin lists an operation. The caller must call end on the result.
 func (all *operations) begin(verb, name string) runningOperation {
-	l := &all[rand.IntN(len(all))]
+	return all.add(operationSlot{Operation: Operation{verb, name}})
+}
+
+// sync lists a sync while it runs.
+func (all *operations) sync(name string, large bool, do func() error) error {
+	defer all.add(operationSlot{Operation: Operation{"sync", name}, large: large}).end()
+	err := do()
+	if err == nil {
+		all.synced.Add(1)
+	}
+	return err
+}
+
+func (all *operations) add(slot operationSlot) runningOperation {
+	l := &all.lists[rand.IntN(len(all.lists))]
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	free := slices.IndexFunc(l.slots, func(s operationSlot) bool { return s.Verb == "" })
 	if free < 0 {
 		free, l.slots = len(l.slots), append(l.slots, operationSlot{})
 	}
-	l.slots[free].Operation = Operation{verb, name}
+	l.slots[free] = slot
 	return runningOperation{l, free}
 }
 
@@ -81,14 +114,16 @@ func (r runningOperation) end() {
 
 // oldest returns the running operation that it has known for the longest time, and that time.
 func (all *operations) oldest(now time.Time) (op Operation, age time.Duration) {
-	for i := range all {
-		l := &all[i]
+	synced := all.synced.Load()
+	for i := range all.lists {
+		l := &all.lists[i]
 		l.mu.Lock()
 		for j := range l.slots {
 			switch s := &l.slots[j]; {
 			case s.Verb == "":
-			case s.seen.IsZero():
+			case s.seen.IsZero(), s.large && s.synced != synced:
 				s.seen = now
+				s.synced = synced
 			case now.Sub(s.seen) > age:
 				op, age = s.Operation, now.Sub(s.seen)
 			}

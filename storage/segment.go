@@ -206,6 +206,7 @@ func (l *Log) markDirty(s *segment, f *openFile) (taken bool) {
 		return false
 	}
 	s.unsynced = f
+	f.cache.unsynced.Add(1)
 	return true
 }
 
@@ -213,5 +214,8 @@ func (l *Log) markDirty(s *segment, f *openFile) (taken bool) {
 func (s *segment) markClean() *openFile {
 	f := s.unsynced
 	s.dirty, s.unsynced = false, nil
+	if f != nil {
+		f.cache.unsynced.Add(-1)
+	}
 	return f
 }

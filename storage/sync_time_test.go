@@ -4,52 +4,100 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/crashfs"
 )
 
-func TestDiskIsSlowIfMeanSyncTimeIsLong(t *testing.T) {
+// syncRun is a number of syncs with the same duration, and the pause before each.
+type syncRun struct {
+	n           int
+	took, pause time.Duration
+}
+
+func TestDiskIsSlowWhileMeanSyncTimeIsLong(t *testing.T) {
+	const ms, s = time.Millisecond, time.Second
 	for name, c := range map[string]struct {
-		took      time.Duration // duration of each of the first n syncs
-		n         int
-		tookLater time.Duration // duration of each later sync
-		later     int           // number of later syncs
-		slow      bool
+		runs    []syncRun
+		idle    time.Duration // after the last sync
+		slowFor time.Duration // from Speed.SlowSince to Speed.SlowAt; 0: not slow
 	}{
-		"a fast disk":                      {took: 10 * time.Millisecond, n: 100},
-		"one sync that took long":          {took: 3 * time.Second, n: 1},
-		"syncs of a second":                {took: time.Second, n: 6, slow: true},
-		"syncs of three seconds":           {took: 3 * time.Second, n: 2, slow: true},
-		"a quick sync after slow ones":     {took: 3 * time.Second, n: 3, tookLater: time.Millisecond, later: 1, slow: true},
-		"many quick syncs after slow ones": {took: 3 * time.Second, n: 100, tookLater: time.Millisecond, later: 20},
-		"syncs of 400 ms after slow ones":  {took: time.Second, n: 100, tookLater: 400 * time.Millisecond, later: 100, slow: true},
+		"a fast disk":                      {runs: []syncRun{{100, 10 * ms, 0}}},
+		"one sync that took long":          {runs: []syncRun{{1, 3 * s, 0}}},
+		"syncs of a second":                {runs: []syncRun{{8, s, 0}}, slowFor: 3 * s},
+		"probes of a second":               {runs: []syncRun{{8, s, 4 * s}}, idle: 4 * s, slowFor: 11 * s},
+		"syncs of three seconds":           {runs: []syncRun{{2, 3 * s, 0}}, slowFor: 3 * s},
+		"a quick sync after slow ones":     {runs: []syncRun{{3, 3 * s, 0}, {1, ms, 0}}, slowFor: 6 * s},
+		"many quick syncs after slow ones": {runs: []syncRun{{100, 3 * s, 0}, {20, ms, 0}}},
+		"syncs of 400 ms after slow ones":  {runs: []syncRun{{8, s, 0}, {10, 400 * ms, 0}}, slowFor: 3 * s},
+		"a stall counts with its length":   {runs: []syncRun{{1, 5 * s, 0}, {1, ms, 5 * s}}, slowFor: 5 * s},
+		"a stall is forgotten":             {runs: []syncRun{{1, 9 * s, 0}, {1, ms, 5 * s}}, idle: 2 * s},
+		"a quick sync ends a hang":         {runs: []syncRun{{1, time.Hour, 0}, {1, ms, 0}}},
 	} {
-		var s syncTime
-		for range c.n {
-			s = s.after(c.took)
+		var times syncTimes
+		now := time.Unix(1000, 0)
+		for _, run := range c.runs {
+			for range run.n {
+				began := now.Add(run.pause)
+				now = began.Add(run.took)
+				times.means[probeSyncs] = times.means[probeSyncs].after(began, now)
+			}
 		}
-		for range c.later {
-			s = s.after(c.tookLater)
-		}
-		if s.slow != c.slow {
-			t.Errorf("%s: slow = %t with a mean of %v, want %t", name, s.slow, s.mean, c.slow)
+		if got := times.speed(now.Add(c.idle)); got.SlowAt.Sub(got.SlowSince) != c.slowFor {
+			t.Errorf("%s: speed = %+v, want a disk that has been slow for %v", name, got, c.slowFor)
 		}
 	}
 }
 
-func TestOfflineDirectoryIsNotSlow(t *testing.T) {
-	d, err := OpenDir(disk.OSFS{}, t.TempDir(), testDirConfig(), slog.New(slog.DiscardHandler))
+func TestQuickFramesNeitherHideSlowRoundsNorKeepStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openTimedDir(t)
+		sync := func(kind syncKind, n int, took time.Duration) {
+			for range n {
+				d.beginSync(kind)
+				time.Sleep(took)
+				d.endSync(kind)
+			}
+		}
+		sync(journalSyncs, 1, 5*time.Second)
+		sync(journalSyncs, 10, time.Millisecond)
+		if mean, slow := d.SyncTime(); slow {
+			t.Errorf("the disk is slow with a mean of %v after one stall and quick frames, want it not slow", mean)
+		}
+		for range 10 {
+			sync(roundSyncs, 1, time.Second)
+			sync(journalSyncs, 100, time.Millisecond)
+		}
+		if mean, slow := d.SyncTime(); !slow {
+			t.Errorf("the disk is not slow with a mean of %v, want it slow, since all rounds take a second", mean)
+		}
+	})
+}
+
+func TestRunningSyncCountsUntilDirectoryIsOffline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openTimedDir(t)
+		d.beginSync(roundSyncs)
+		time.Sleep(time.Minute)
+		if got := d.Speed(); got.SlowAt.Sub(got.SlowSince) != time.Minute || got.Wait != time.Minute || got.Step >= slowSync {
+			t.Errorf("speed during a round of a minute = %+v, want a wait and slowness of a minute, and no long step", got)
+		}
+		d.fail(errors.New("input/output error"))
+		if _, slow := d.SyncTime(); slow {
+			t.Error("an offline directory is slow, want it only offline")
+		}
+	})
+}
+
+// openTimedDir opens a directory in memory that follows the clock of synctest.
+func openTimedDir(t *testing.T) *Dir {
+	cfg := testDirConfig()
+	cfg.Now = time.Now
+	d, err := OpenDir(crashfs.New(), "/data", cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = d.Close() }()
-	d.NoteSync(time.Minute)
-	if _, slow := d.SyncTime(); !slow {
-		t.Error("a directory whose sync took a minute is not slow, want it slow")
-	}
-	d.fail(errors.New("input/output error"))
-	if _, slow := d.SyncTime(); slow {
-		t.Error("an offline directory is slow, want it only offline")
-	}
+	t.Cleanup(func() { _ = d.Close() })
+	return d
 }

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/journal"
@@ -21,9 +22,10 @@ import (
 //	syncer     | round 1: capture end, fsync        | round 2: both logs, fsync  | ...
 //	                                                 '-> Synced{round 1}          '-> Synced{round 2}
 //
-// A round captures the end of each log in the queue. Then it syncs, in any order, the files with unsynced writes and
-// the directories with new files. Only after that it moves the flushed offsets to the captured ends. So everything
-// below a flushed offset is durable, also in earlier segments, and so are the names of the files.
+// A round serves the logs in the queue, in pieces that suit the speed of the disk (sync_pieces.go). It captures the end
+// of each log in a piece. Then it syncs, in any order, the files with unsynced writes and the directories with new files.
+// Only after that it moves the flushed offsets to the captured ends. So everything below a flushed offset is durable,
+// also in earlier segments, and so are the names of the files.
 //
 // After an error the content of the disk is unknown, and a second fsync may report success without having written
 // anything. So the directory goes offline, and every waiting log gets the error.
@@ -34,15 +36,17 @@ type syncer struct {
 	mu      sync.Mutex
 	queue   []*Log
 	stopped bool
+	learned syncRate
 	wake    chan struct{}
 	done    chan struct{}
 
-	// Used by the syncer's goroutine alone; reused in each round.
+	// Used by the syncer's goroutine alone; reused in each round and piece.
 	logs  []*Log
 	jobs  []syncJob
 	files []syncFile
 	dirs  []*Log // logs whose directories must be synced
 	whole bool   // a file with unsynced writes is closed, so the whole volume must be synced
+	quick bool   // the disk soon syncs all logs with unsynced writes, so the whole volume may be synced
 }
 
 // syncJob is the part of a round that belongs to one log.
@@ -63,7 +67,7 @@ type syncFile struct {
 
 const (
 	// syncFilesMax is the largest number of dirty files and directories that a round syncs one by one. If there are
-	// more, the syncer syncs the whole volume, if possible.
+	// more, the syncer syncs the whole volume, if that is possible and quick.
 	syncFilesMax = 8
 	// syncConcurrency is the number of files that are synced at the same time. Such files share journal commits. On
 	// ext4, syncing a thousand files takes 150 ms with 4 at a time, 60 ms with 16 at a time, and 27 ms with one sync of
@@ -72,7 +76,7 @@ const (
 )
 
 func newSyncer(d *Dir) *syncer {
-	s := &syncer{dir: d, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	s := &syncer{dir: d, learned: syncRate{files: firstFiles}, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if v, ok := d.fsys.(disk.VolumeFS); ok {
 		volume, err := v.OpenVolume(d.path)
 		if err == nil {
@@ -82,6 +86,19 @@ func newSyncer(d *Dir) *syncer {
 		}
 	}
 	return s
+}
+
+func (s *syncer) rate() syncRate {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.learned
+}
+
+// learn applies the duration of the present piece.
+func (s *syncer) learn(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.learned = s.learned.after(len(s.files)+len(s.dirs), took)
 }
 
 // request adds a log to the next round.
@@ -142,18 +159,29 @@ func (s *syncer) round() bool {
 	if s.handOverTruncations(); len(s.logs) == 0 {
 		return true
 	}
-	s.capture()
+	began := s.dir.beginSync(roundSyncs)
+	for rest := s.logs; len(rest) > 0; {
+		rest = s.capture(rest)
+		s.syncPiece(began)
+	}
+	s.dir.endSync(roundSyncs)
+	clear(s.logs)
+	return true
+}
+
+// syncPiece syncs the captured logs, and informs them. Their round has begun at the given time.
+func (s *syncer) syncPiece(roundBegan time.Time) {
 	began := s.dir.cfg.Now()
 	err := s.dir.Err()
 	if err == nil {
 		if err = s.syncAll(); err != nil {
 			s.dir.fail(err)
 		}
-		took := s.dir.cfg.Now().Sub(began)
-		s.dir.metrics.synced(took, err)
-		s.dir.NoteSync(took)
+		now := s.dir.cfg.Now()
+		s.dir.metrics.synced(now.Sub(began), err)
+		s.learn(now.Sub(began))
 		if slices.ContainsFunc(s.jobs, syncJob.awaited) {
-			s.dir.noteCommit(took)
+			s.dir.noteCommit(now.Sub(roundBegan))
 		}
 	}
 	if err != nil {
@@ -166,10 +194,8 @@ func (s *syncer) round() bool {
 	for _, f := range s.files {
 		f.file.Release()
 	}
-	clear(s.logs)
 	clear(s.files)
 	clear(s.dirs)
-	return true
 }
 
 // handOverTruncations moves the logs with a requested truncation from the present round to the truncator.
@@ -196,10 +222,16 @@ func (s *syncer) handOverTruncations() {
 	}
 }
 
-// capture collects, for each log, its end and its files with unsynced writes.
-func (s *syncer) capture() {
+// capture collects, for each log of the next piece, its end and its files with unsynced writes. It returns the other logs. A sync of
+// the volume covers all logs, so the piece then takes them all.
+func (s *syncer) capture(logs []*Log) (rest []*Log) {
 	s.jobs, s.files, s.dirs, s.whole = s.jobs[:0], s.files[:0], s.dirs[:0], false
-	for _, l := range s.logs {
+	rate := s.rate()
+	s.quick = rate.isQuick(max(len(logs), s.dir.journal.unsettledLogs()))
+	for i, l := range logs {
+		if !s.whole && !s.quick && len(s.files)+len(s.dirs) >= rate.piece() {
+			return logs[i:]
+		}
 		if l.failedWrite.Load() {
 			l.truncateFailedWrite()
 		}
@@ -227,6 +259,7 @@ func (s *syncer) capture() {
 		job.files = s.files[first:len(s.files):len(s.files)]
 		s.jobs = append(s.jobs, job)
 	}
+	return nil
 }
 
 func (s *syncer) captureFile(l *Log, seg *segment) {
@@ -241,9 +274,11 @@ func (s *syncer) captureFile(l *Log, seg *segment) {
 func (s *syncer) syncAll() error {
 	// A sync of the volume also writes the logs that the journal has spared a write.
 	many := len(s.files)+len(s.dirs) > max(syncFilesMax, s.dir.journal.unsettledLogs()/2)
-	if s.whole || many && s.volume != nil {
+	if s.whole || many && s.quick && s.volume != nil {
 		return s.volume.Sync()
 	}
+	s.dir.beginSync(pieceSyncs)
+	defer s.dir.endSync(pieceSyncs)
 	errs := inParallel(len(s.files)+len(s.dirs), syncConcurrency, func(i int) error {
 		if i < len(s.files) {
 			return s.files[i].sync()

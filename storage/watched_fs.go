@@ -128,16 +128,14 @@ type watchedVolume struct {
 	name    string
 }
 
-func (w *watchedVolume) Sync() error {
-	defer w.running.begin("sync", w.name).end()
-	return w.Volume.Sync()
-}
+func (w *watchedVolume) Sync() error { return w.running.sync(w.name, true, w.Volume.Sync) }
 
 // watchedFile is a File of a watchedFS.
 type watchedFile struct {
-	below   disk.File
-	running *operations
-	name    string
+	below    disk.File
+	running  *operations
+	name     string
+	unsynced atomic.Int64 // bytes written since the last sync began
 }
 
 func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
@@ -147,6 +145,7 @@ func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 
 func (w *watchedFile) WriteAt(p []byte, at int64) (int, error) {
 	defer w.running.begin("write", w.name).end()
+	w.unsynced.Add(int64(len(p)))
 	return w.below.WriteAt(p, at)
 }
 
@@ -161,8 +160,7 @@ func (w *watchedFile) Truncate(size int64) error {
 }
 
 func (w *watchedFile) Sync() error {
-	defer w.running.begin("sync", w.name).end()
-	return w.below.Sync()
+	return w.running.sync(w.name, w.unsynced.Swap(0) > largeSyncBytes, w.below.Sync)
 }
 
 func (w *watchedFile) Size() (int64, error) {

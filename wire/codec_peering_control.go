@@ -54,6 +54,9 @@ func (m *Heartbeat) fields(c *codec) {
 	if c.more() {
 		c.millis(&m.Session)
 	}
+	if c.more() {
+		c.message(&m.Disks)
+	}
 }
 
 func (m *HeartbeatReply) fields(c *codec) {
@@ -64,6 +67,14 @@ func (m *HeartbeatReply) fields(c *codec) {
 	if c.more() {
 		unsigned(c, &m.Applied)
 	}
+	if c.more() {
+		c.message(&m.PeerDisks)
+	}
+}
+
+func (m *DiskTimes) fields(c *codec) {
+	c.millis(&m.Wait, &m.Step)
+	c.bool(&m.Stuck)
 }
 
 func (m *Hint) fields(c *codec) {

@@ -234,12 +234,20 @@ type Heartbeat struct {
 	ID           uint64
 	Incarnation  Incarnation
 	Applied      uint64   // index of the last entry of the metadata log that the broker has applied
-	DiskHealthy  bool     // every log directory that is not offline has recently completed an fsync
+	DiskHealthy  bool     // every log directory that is not offline has recently completed an fsync, or all brokers' disks are stuck
 	ShuttingDown bool     // other brokers should take over the broker's leaderships, because the broker will stop or has a full disk
 	Troubles     []string // problems of the broker for ClusterHealth, in sentences, such as a full disk
 	Warnings     []string // what an operator should change although the broker works, in sentences, such as unprotected ports
 	// Session is the broker's session timeout, which its lease does not outlast. It is 0 if the broker has an older version.
 	Session time.Duration
+	Disks   DiskTimes // the worst values of the broker's disks; zero if the broker has an older version
+}
+
+// DiskTimes says how quickly a disk works.
+type DiskTimes struct {
+	Wait  time.Duration // time until the disk has synced all records that wait
+	Step  time.Duration // time for one bounded piece of that work
+	Stuck bool          // an operation has been running for seconds
 }
 
 // HeartbeatReply answers a Heartbeat.
@@ -254,6 +262,8 @@ type HeartbeatReply struct {
 	MayStop    bool // the broker is shutting down, and leads no partition that another replica could take over now
 	// Applied is the index of the controller's image. It is 0 if the sender is not the controller, or has an older version.
 	Applied uint64
+	// PeerDisks describes the other brokers that are alive. It has the medians of their times, and is stuck if all of them are.
+	PeerDisks DiskTimes
 }
 
 // Hint reports to the controller that a broker may have failed.

@@ -22,7 +22,7 @@ type Disks struct {
 	ids     []metadata.DirectoryID      // of each of dirs; a copy, because Dir.Identity can wait for the disk
 	maxLag  time.Duration               // how long a disk must stay slow before the controller moves leaderships away from it
 	offline []string                    // paths of directories whose disk is not mounted
-	wrote   []atomic.Pointer[time.Time] // start of the last successful probe, for each of dirs
+	wrote   []atomic.Pointer[time.Time] // end of the last successful probe, for each of dirs
 }
 
 const (
@@ -93,11 +93,9 @@ func (d *Disks) probe(i int, now func() time.Time, ending <-chan struct{}) {
 		case <-ending:
 			return
 		}
-		began := now()
 		// A full disk counts as healthy, because it still responds. Too many open files are not the fault of the disk.
-		if err := writeProbe(d.dirs[i]); err == nil || disk.IsFull(err) || disk.IsOutOfDescriptors(err) {
-			d.wrote[i].Store(&began)
-			d.dirs[i].NoteSync(now().Sub(began)) // so that the sync time of a disk is known even without other writes
+		if err := d.dirs[i].Probe(writeProbe); err == nil || disk.IsFull(err) || disk.IsOutOfDescriptors(err) {
+			d.wrote[i].Store(new(now()))
 		}
 	}
 }

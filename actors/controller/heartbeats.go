@@ -137,14 +137,15 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	m.noteLease()
 	m.noteRoom()
 	m.noteStaleness()
-	m.reportSlowDisks(&registration)
 	m.completeRegistration(&registration)
 	m.id++
 	beat := &wire.Heartbeat{
 		Sender: m.sys.Self, ID: m.id, Incarnation: m.sys.Incarnation,
-		DiskHealthy: m.disks.healthy(m.sys.Now()), ShuttingDown: m.left || m.full && !registration.Fenced,
-		Troubles: m.disks.Troubles(), Warnings: append(m.links.warnings(image, m.sys.Now()), m.warnings()...), Session: m.lease.Session,
+		ShuttingDown: m.left || m.full && !registration.Fenced,
+		Troubles:     m.disks.Troubles(), Warnings: append(m.links.warnings(image, m.sys.Now()), m.warnings()...), Session: m.lease.Session,
 	}
+	m.judgeDisks(beat)
+	m.reportSlowDisks(&registration)
 	// Applied is 0 until this broker has opened its logs. Until then, the controller keeps the broker fenced.
 	if m.recovered.Load() {
 		beat.Applied = image.Index()
@@ -188,6 +189,7 @@ func (m *membershipActor) onReply(ctx actor.Context, msg *wire.HeartbeatReply) {
 	m.lease.Answered(msg)
 	if msg.Applied > 0 {
 		m.staleness.Answered(m.sys.Image.Load().Index(), msg.Applied, m.sys.Now())
+		m.slow.peers.Answered(msg, m.sys.Now())
 	}
 	if msg.Err == nil && msg.Fenced != m.fenced {
 		m.fenced = msg.Fenced

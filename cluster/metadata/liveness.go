@@ -69,9 +69,10 @@ type session struct {
 	fencing       string    // why the controller has begun to fence the broker, or ""; the broker gets no more leases
 	fenced        bool
 	fencedSince   time.Time
-	fencedIndex   uint64    // index of the first image in which this controller has seen the broker fenced
-	readyAt       time.Time // first heartbeat after the broker has opened its logs; zero: none
-	settled       bool      // comparisonWait has passed since readyAt
+	fencedIndex   uint64         // index of the first image in which this controller has seen the broker fenced
+	readyAt       time.Time      // first heartbeat after the broker has opened its logs; zero: none
+	settled       bool           // comparisonWait has passed since readyAt
+	disks         wire.DiskTimes // from the last heartbeat
 }
 
 // NewLiveness returns a Liveness without brokers.
@@ -121,6 +122,8 @@ func (l *Liveness) Heartbeat(m *wire.Heartbeat, img *Image, now time.Time) (wire
 	s := l.sessions[b.ID]
 	wasSilent := l.Silent(b.ID, now)
 	s.lastHeartbeat = now
+	s.disks = m.Disks
+	reply.PeerDisks = l.disksBeside(b.ID, now)
 	if m.Session > 0 {
 		s.timeout = max(m.Session, minSessionTimeout)
 	}

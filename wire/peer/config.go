@@ -53,7 +53,7 @@ func (c Config) complete() Config {
 	for field, preset := range map[*time.Duration]time.Duration{
 		&c.PingInterval:     500 * time.Millisecond,
 		&c.ReadTimeout:      3 * time.Second,
-		&c.WriteTimeout:     3 * time.Second,
+		&c.WriteTimeout:     time.Minute, // a slow link is no broken one, and the reader at either end notices a broken one
 		&c.DialTimeout:      2 * time.Second,
 		&c.HandshakeTimeout: 5 * time.Second, // with TLS, the handshake takes five round trips
 		&c.RedialMin:        20 * time.Millisecond,
