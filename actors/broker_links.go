@@ -20,10 +20,11 @@ func (b *Broker) LinkUp(p peer.Identity) {
 func (b *Broker) LinkDown(p peer.Identity, cause error) {
 	b.sys.LinkDown(p.Broker, p.Incarnation, cause)
 	b.partitions.SendAll(&system.LinkDown{Broker: p.Broker, Incarnation: p.Incarnation})
+	b.partitions.LinkHasRoom(p.Broker)
 }
 
 // LinkRoom implements peer.Handler: the queue of a link, which was full, has room again.
-func (b *Broker) LinkRoom(p peer.Identity) { b.partitions.SendAll(&system.LinkRoom{Broker: p.Broker}) }
+func (b *Broker) LinkRoom(p peer.Identity) { b.partitions.LinkHasRoom(p.Broker) }
 
 // Refused implements peer.Handler: a broker process has ended, so its address refuses connections.
 func (b *Broker) Refused(id wire.BrokerID, incarnation wire.Incarnation) {

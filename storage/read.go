@@ -20,7 +20,7 @@ import (
 // Read verifies the checksums of batches that this process has not written or verified recently: see trust.go. It lends
 // the batches before the first damaged one. If the first batch is damaged, the error wraps wire.CorruptMessage.
 func (l *Log) Read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wire.Records, error) {
-	records, _, err := l.readRetrying(offset, upTo, maxBytes, atLeastOne, wire.ReadUncommitted)
+	records, _, err := l.readRetrying(offset, upTo, maxBytes, atLeastOne, wire.ReadUncommitted, nil)
 	return records, err
 }
 
@@ -29,15 +29,17 @@ func (l *Log) Read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wir
 // batches, sorted by their first offsets. upTo must not be above the last stable offset. If ReadCommitted cannot find
 // out which transactions were aborted, it returns an error.
 func (l *Log) ReadCommitted(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wire.Records, []wire.AbortedTransaction, error) {
-	return l.readRetrying(offset, upTo, maxBytes, atLeastOne, wire.ReadCommitted)
+	return l.readRetrying(offset, upTo, maxBytes, atLeastOne, wire.ReadCommitted, nil)
 }
 
+// readRetrying lends batches. If it has to verify them, and kept is not nil, it leaves their bytes in kept.
 func (l *Log) readRetrying(
-	offset, upTo wire.Offset, maxBytes int, atLeastOne bool, isolation wire.IsolationLevel,
+	offset, upTo wire.Offset, maxBytes int, atLeastOne bool, isolation wire.IsolationLevel, kept *keptBytes,
 ) (wire.Records, []wire.AbortedTransaction, error) {
 	for tries := 1; ; tries++ {
 		generation, swaps := l.Generation(), l.swaps.Load()
-		records, v, err := l.read(offset, min(upTo, l.EndOffset()), maxBytes, atLeastOne)
+		kept.release()
+		records, v, err := l.read(offset, min(upTo, l.EndOffset()), maxBytes, atLeastOne, kept)
 		var aborted []wire.AbortedTransaction
 		if err == nil && isolation == wire.ReadCommitted && records.Length > 0 {
 			if aborted, err = l.abortedIn(v, offset, &records); err == nil && (l.swaps.Load() != swaps || l.wasTruncated(generation)) {
@@ -64,7 +66,7 @@ func (l *Log) readRetrying(
 // readTries is the number of times that Read tries if truncations interrupt it.
 const readTries = 3
 
-func (l *Log) read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wire.Records, view, error) {
+func (l *Log) read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool, kept *keptBytes) (wire.Records, view, error) {
 	if l.closed.Load() {
 		return wire.Records{}, view{}, l.errClosed()
 	}
@@ -75,6 +77,7 @@ func (l *Log) read(offset, upTo wire.Offset, maxBytes int, atLeastOne bool) (wir
 		return wire.Records{}, view{}, nil
 	}
 	v := l.viewAt(offset, upTo)
+	v.kept = kept
 	records, err := l.readSegment(v, offset, maxBytes, atLeastOne)
 	if errors.Is(err, io.EOF) && !v.last {
 		err = l.corruption(v.s, v.size, offset, errEnds)
@@ -95,6 +98,7 @@ type view struct {
 	// limit is the position of the offset upTo in the file; -1: unknown.
 	limit int64
 	upTo  wire.Offset
+	kept  *keptBytes // may be nil; see readRetrying
 }
 
 func (l *Log) viewAt(offset, upTo wire.Offset) view {
@@ -256,7 +260,7 @@ func (l *Log) verifiedLength(f *openFile, v view, position, length int64, offset
 	if known {
 		return length, nil
 	}
-	w := l.walk(f, v.s, v.size, scanWindow)
+	w := l.walk(v.kept.keep(f, position, length), v.s, v.size, scanWindow)
 	defer w.close()
 	w.skipTo(position, offset)
 	transactional := false

@@ -20,7 +20,7 @@ func BenchmarkReadCommitted(b *testing.B) {
 			b.Run(fmt.Sprintf("aborts=%s/isolation=%d", aborts, isolation), func(b *testing.B) {
 				b.ReportAllocs()
 				for from := wire.Offset(0); b.Loop(); from = (from + 997) % end {
-					records, _, err := l.readRetrying(from, end, 64<<10, true, isolation)
+					records, _, err := l.readRetrying(from, end, 64<<10, true, isolation, nil)
 					if err != nil {
 						b.Fatal(err)
 					}

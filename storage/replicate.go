@@ -119,13 +119,17 @@ func (l *Log) planWrite(cfg *LogConfig, batches []byte) (plannedWrite, error) {
 // completely below upTo are returned. If there is none, the buffer is nil, and the returned offset is the given one.
 func (l *Log) ReadBuffer(offset, upTo wire.Offset, maxBytes int) (b *wire.Buffer, next wire.Offset, epoch wire.LeaderEpoch, err error) {
 	generation := l.Generation()
-	records, err := l.Read(offset, upTo, maxBytes, true)
+	kept := new(keptBytes)
+	defer kept.release()
+	records, _, err := l.readRetrying(offset, upTo, maxBytes, true, wire.ReadUncommitted, kept)
 	if err != nil || records.Length == 0 {
 		return nil, offset, wire.NoEpoch, err
 	}
 	defer records.Release()
-	b = wire.NewBuffer(records.Length)
-	err = records.ReadInto(b.Bytes)
+	if b = kept.take(records.Length); b == nil {
+		b = wire.NewBuffer(records.Length)
+		err = records.ReadInto(b.Bytes)
+	}
 	l.mu.RLock()
 	epochs := l.epochs.starts // not changed in place; if a truncation has replaced the list, wasTruncated returns true
 	l.mu.RUnlock()

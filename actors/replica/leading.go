@@ -22,6 +22,8 @@ func (r *replicaActor) leading(ctx actor.Context) {
 		r.onLogSynced(msg)
 	case *wire.Position:
 		r.onPosition(msg)
+	case *room:
+		r.onRoom(msg)
 	case *catchUpRead:
 		r.onCatchUpRead(msg)
 	case *resetPrepared:
@@ -69,7 +71,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	if r.leader != nil && epoch == r.epoch {
 		r.mirror = msg.mirror
 		r.acceptStart()
-		begun := r.streams.follow(msg)
+		begun := r.streams.follow(msg, r.partitions.linkRoom)
 		r.perform(r.leader.Changed(msg.leadership, r.sys.Now()))
 		r.log.KeepDeletions(r.leader.Needed())
 		r.followTier(msg.tier)
@@ -96,7 +98,7 @@ func (r *replicaActor) onBecomeLeader(ctx actor.Context, msg *becomeLeader) {
 	r.behavior.Become(r.leading)
 	r.streams.tick = system.Alarm{Sys: r.sys, Actor: r.self, Message: &leaderTick{epoch}, MinPause: minTickPause}
 	r.streams.announce = system.Alarm{Sys: r.sys, Actor: r.self, Message: &announceTick{epoch}}
-	_ = r.streams.follow(msg) // without reportLinked: perform sends Probes, and so notices which followers have no link
+	_ = r.streams.follow(msg, r.partitions.linkRoom) // without reportLinked: perform sends Probes, and so notices which followers have no link
 	r.publish()
 	r.perform(effects)
 	r.abortOrphans()

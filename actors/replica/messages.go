@@ -97,6 +97,7 @@ type catchUpRead struct {
 	stream     *stream          // stream to the follower; only the replica actor uses its fields
 	buffer     *wire.Buffer
 	from, next wire.Offset
+	end        wire.Offset      // log end offset when the replica requested the read
 	lastEpoch  wire.LeaderEpoch // leader epoch of the last batch
 	withheld   int64            // size in bytes of a piece that was not read, because it must wait for the throttles; otherwise 0
 	err        error

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,8 @@ type Partitions struct {
 
 	routes   routes
 	appended appendCounts // bytes and records appended to each topic since this process started
+
+	linkRooms sync.Map // *linkRoom by wire.BrokerID
 
 	inquiries *actor.PID  // the actor of type inquiries; nil if this broker has no links
 	steady    atomic.Bool // the lease is valid; set by the inquiries actor, so that requests need not read the clock

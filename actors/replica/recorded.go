@@ -28,6 +28,8 @@ const (
 	callSent
 	callTick
 	callSetPurged
+	callResumed
+	callExcuse
 )
 
 var leaderRules = recording.Rules{Package: rulesPackage, Variable: "l", Calls: recording.Calls{
@@ -45,6 +47,8 @@ var leaderRules = recording.Rules{Package: rulesPackage, Variable: "l", Calls: r
 	callSent:      "l.Sent(%d, %d, %d)",
 	callTick:      "l.Tick(%s)",
 	callSetPurged: "l.SetPurged(%d)",
+	callResumed:   "l.Resumed(%d, %s)",
+	callExcuse:    "l.Excuse(%d)",
 }}
 
 // recordedLeader is a replica.Leader whose calls are recorded.
@@ -96,6 +100,16 @@ func (l *recordedLeader) SetPurged(offset wire.Offset) {
 		l.calls.Add(callSetPurged, time.Time{}, nil, int64(offset))
 		l.Leader.SetPurged(offset)
 	}
+}
+
+func (l *recordedLeader) Resumed(b wire.BrokerID, now time.Time) {
+	l.calls.Add(callResumed, now, nil, int64(b))
+	l.Leader.Resumed(b, now)
+}
+
+func (l *recordedLeader) Excuse(wait time.Duration) {
+	l.calls.Add(callExcuse, time.Time{}, nil, int64(wait))
+	l.Leader.Excuse(wait)
 }
 
 func (l *recordedLeader) Positioned(m *wire.Position, log replica.Epochs, now time.Time) replica.Effects {

@@ -154,7 +154,7 @@ func (r *replicaActor) handleCommon(ctx actor.Context) {
 		msg.buffer.Release()
 	case *logSynced, *applyRetention, *stopServing, *deadlineTick, *leaderTick, *announceTick,
 		*system.LinkUp, *system.LinkDown, *system.LinkRoom, *producersRecovered,
-		*partitionsAdded, *askAgainTick, *grant, *resetPrepared, *mirrorStart, *orphansTick,
+		*partitionsAdded, *askAgainTick, *grant, *room, *resetPrepared, *mirrorStart, *orphansTick,
 		*wire.Probe, *wire.Truncate, *wire.Position, *wire.Appended: // the present role does not use them
 	default:
 		if !refuseShares(msg, r.hint()) {

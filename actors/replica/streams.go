@@ -9,14 +9,12 @@ import (
 
 	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/replica"
-	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/peer"
 )
 
 // This file sends a leader's log to its followers. A follower that is up to date gets each new batch at once, from the
-// buffer of the produce request. A follower that is behind gets pieces of the log. Other goroutines read these pieces,
-// so that a slow disk delays only this follower.
+// buffer of the produce request. A follower that is behind gets pieces of the log (catch_up.go).
 
 // streams keeps track of what a leader has sent to its followers. replica.Leader decides what to send.
 type streams struct {
@@ -30,11 +28,17 @@ type streams struct {
 type stream struct {
 	broker    wire.BrokerID
 	pid       *actor.PID
+	link      *linkRoom
 	inFlight  int          // bytes sent and not acknowledged
 	sent      []sentAppend // oldest first
-	reading   bool         // the leader has requested a piece of the log for this follower, and does not have it yet
 	full      bool         // the link has no room until a LinkRoom arrives
 	resetting bool         // see prepareReset
+
+	// The next piece of the log.
+	room    *room        // its reservation, which may still wait; nil if there is no such piece
+	reading bool         // the piece is being read, or is unsent
+	unsent  *catchUpRead // the piece, if it has found the link full
+	atEnd   bool         // the last piece has reached the end that the log had then
 
 	announceAt time.Time // when to send an Append without batches; zero after each Append
 
@@ -50,23 +54,20 @@ type stream struct {
 type sentAppend struct {
 	end   wire.Offset
 	bytes int
+	room  *room // of a piece in the lane of recovery, or nil
 }
 
 const (
 	// streamWindow limits the unacknowledged bytes to one follower of one partition. Beyond this limit, the leader sends
 	// batches later, and reads them from the log in larger pieces.
 	streamWindow = 8 << 20
-	// catchUpBytes is the size of the pieces that are read from the log.
-	catchUpBytes = 1 << 20
 	// minTickPause is the shortest pause before a tick, even if its time has passed already.
 	minTickPause = 10 * time.Millisecond
-	// readAgainAfter is the pause after a failed read, before the log is read again for a follower.
-	readAgainAfter = time.Second
 )
 
 // follow takes over the followers from msg, and returns the new streams. A new incarnation of a broker gets a new
 // stream.
-func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
+func (s *streams) follow(msg *becomeLeader, links func(wire.BrokerID) *linkRoom) (begun []*stream) {
 	before := s.all
 	s.all, s.move = nil, keepMove(msg.throttles, s.move)
 	for i, pid := range msg.replicas {
@@ -74,7 +75,7 @@ func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 		if id == msg.leadership.Self || pid == nil {
 			continue
 		}
-		next := &stream{broker: id, pid: pid}
+		next := &stream{broker: id, pid: pid, link: links(id)}
 		for _, old := range before {
 			if old.broker == id && old.pid.Address == pid.Address {
 				next = old
@@ -91,7 +92,7 @@ func (s *streams) follow(msg *becomeLeader) (begun []*stream) {
 	}
 	for _, old := range before {
 		if s.of(old.broker) != old {
-			old.stopWaiting()
+			old.end()
 		}
 	}
 	return begun
@@ -123,9 +124,16 @@ func (s *streams) end() {
 	s.tick.Stop()
 	s.announce.Stop()
 	for _, st := range s.all {
-		st.stopWaiting()
+		st.end()
 	}
 	*s = streams{}
+}
+
+// end gives up all that the stream waits for or holds.
+func (s *stream) end() {
+	s.stopWaiting()
+	s.restart()
+	s.releaseRoom()
 }
 
 // stopWaiting cancels the pending request to the throttles.
@@ -139,7 +147,16 @@ func (s *stream) stopWaiting() {
 // restart clears the list of unacknowledged batches. Either these batches are lost, or a later acknowledgement of the
 // follower includes them.
 func (s *stream) restart() {
+	for _, sent := range s.sent {
+		sent.room.release(true)
+	}
+	if s.unsent != nil {
+		s.unsent.buffer.Release()
+		s.unsent = nil
+		s.releaseRoom()
+	}
 	s.inFlight, s.sent, s.full, s.piece = 0, nil, false, 0
+	s.atEnd = false
 	s.pace.Interrupted()
 }
 
@@ -170,7 +187,10 @@ func (r *replicaActor) pushTail(m *produceMsg, end wire.Offset) {
 	for _, s := range r.streams.all {
 		s.pace.Appended(int64(len(m.Batches)))
 		from, _, due := r.leader.Due(s.broker)
-		if !due || from != m.base || s.reading || s.full || s.inFlight >= streamWindow {
+		if s.room != nil && !s.room.isAwaited() {
+			s.link.appended.Add(int64(len(m.Batches)))
+		}
+		if !due || from != m.base || s.room != nil || s.full || s.inFlight >= streamWindow {
 			continue
 		}
 		buffer := m.Buffer
@@ -181,109 +201,30 @@ func (r *replicaActor) pushTail(m *produceMsg, end wire.Offset) {
 	}
 }
 
-// streamAll sends the next piece of the log to all followers that are behind.
-func (r *replicaActor) streamAll() {
-	for _, s := range r.streams.all {
-		r.catchUp(s)
-	}
-}
-
-// catchUp reads the next piece of the log for a follower that is behind. It does nothing while the link is full, or while
-// streamWindow bytes or more wait for the follower's acknowledgement.
-func (r *replicaActor) catchUp(s *stream) {
-	yields := s.yields && r.leader.MayThrottle(s.broker) && r.log.Dir().HasProducers()
-	throttled := yields || len(s.throttles) > 0 && r.leader.MayThrottle(s.broker)
-	if !throttled {
-		s.stopWaiting()
-	}
-	from, _, due := r.leader.Due(s.broker)
-	if !due || s.reading || s.full || s.inFlight >= streamWindow {
-		return
-	}
-	if price := s.pace.Price(s.piece); price > 0 {
-		if !yields {
-			r.requestGrant(s, price)
-		} else if !r.awaitsGranted(s) {
-			r.requestGrant(s, s.piece) // the whole piece, since each grant costs a round trip
-		}
-		return
-	}
-	s.reading = true
-	read := &catchUpRead{generation: r.generation, epoch: r.epoch, stream: s, from: from}
-	maxBytes := catchUpBytes
-	if s.piece > 0 {
-		maxBytes = int(s.piece) // a larger piece would need another grant
-	} else if yields {
-		maxBytes = storage.PieceBytes
-	}
-	log, end, pace, self, sys := r.log, r.log.EndOffset(), s.pace, r.self, r.sys
-	sys.Background(func() {
-		if throttled {
-			read.measure(log, end, maxBytes, pace)
-		}
-		if read.err == nil && read.withheld == 0 {
-			read.buffer, read.next, read.lastEpoch, read.err = log.ReadBuffer(from, end, maxBytes)
-		}
-		sys.Send(self, read)
-	})
-}
-
-// measure withholds the piece, which ends at the offset end or earlier, if the throttles must grant bytes for it. So a piece
-// needs no memory while it waits.
-func (m *catchUpRead) measure(log *storage.Log, end wire.Offset, maxBytes int, pace replica.Pace) {
-	var records wire.Records
-	if records, m.err = log.Read(m.from, end, maxBytes, true); m.err != nil || records.Length == 0 {
-		return
-	}
-	if size := int64(records.Length); pace.Price(size) > 0 {
-		m.withheld = size
-	}
-	records.Release()
-}
-
-func (r *replicaActor) onCatchUpRead(msg *catchUpRead) {
-	s := msg.stream
-	if r.streams.of(s.broker) != s || msg.generation != r.generation || msg.epoch != r.epoch {
-		msg.buffer.Release()
-		return
-	}
-	s.reading, s.piece = false, 0
-	from, _, due := r.leader.Due(s.broker)
-	switch {
-	case !due || from != msg.from:
-		msg.buffer.Release()
-	case msg.err != nil:
-		r.logger.Error("log cannot be read for a follower", "peer", s.broker, "offset", msg.from, "err", msg.err)
-		r.streams.tick.Set(r.sys.Now().Add(readAgainAfter)) // the tick reads the log again
-		return
-	case msg.withheld > 0:
-		s.piece = msg.withheld
-	case msg.buffer != nil:
-		r.sendAppend(s, msg.buffer.Bytes, msg.buffer, msg.next, msg.lastEpoch)
-	}
-	r.catchUp(s)
-}
-
 // sendAppend sends batches to a follower, and passes their buffer to the link. The parameter "next" is the offset after the
-// last batch, and lastEpoch is the leader epoch of the last batch.
-func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer, next wire.Offset, lastEpoch wire.LeaderEpoch) {
+// last batch, and lastEpoch is the leader epoch of the last batch. It returns whether the link has taken them.
+func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer, next wire.Offset, lastEpoch wire.LeaderEpoch) bool {
 	m := &wire.Append{Batches: batches, Buffer: buffer}
 	r.leader.Header(s.broker, m)
-	switch err := r.sys.Remotes.Post(s.pid, r.self.Id, m); {
+	drains := s.link.drains.Load()
+	err := r.sys.Remotes.Post(s.pid, r.self.Id, m)
+	switch {
 	case err == nil:
 		r.leader.Sent(s.broker, next, lastEpoch)
 		s.announceAt = time.Time{}
 		if len(batches) > 0 {
-			s.sent = append(s.sent, sentAppend{next, len(batches)})
+			s.sent = append(s.sent, sentAppend{end: next, bytes: len(batches)})
 			s.inFlight += len(batches)
 			s.pace.Sent(int64(len(batches)))
 		}
 	case errors.Is(err, peer.ErrFull):
 		s.full = true
+		s.link.block(r.self, drains)
 	default:
 		r.leader.LinkDown(s.broker)
 		s.restart()
 	}
+	return err == nil
 }
 
 func (r *replicaActor) onAppended(m *wire.Appended) {
@@ -291,6 +232,7 @@ func (r *replicaActor) onAppended(m *wire.Appended) {
 		done := 0
 		for done < len(s.sent) && s.sent[done].end <= m.LogEndOffset {
 			s.inFlight -= s.sent[done].bytes
+			s.sent[done].room.release(true)
 			done++
 		}
 		if s.sent = s.sent[done:]; len(s.sent) == 0 {
@@ -323,6 +265,10 @@ func (r *replicaActor) onLinkDown(msg *system.LinkDown) {
 func (r *replicaActor) onLinkRoom(msg *system.LinkRoom) {
 	if s := r.streams.of(msg.Broker); s != nil {
 		s.full = false
+		if piece := s.unsent; piece != nil {
+			s.unsent = nil
+			r.onCatchUpRead(piece)
+		}
 		r.catchUp(s)
 		r.streams.arm(r, r.leader.Announce(s.broker))
 	}
@@ -353,10 +299,38 @@ func (r *replicaActor) onLeaderTick(msg *leaderTick) {
 	if msg.epoch != r.epoch {
 		return
 	}
+	r.excuseFollowers(r.streams.tick.Late())
 	r.streams.tick.Rang()
 	effects := r.leader.Tick(r.sys.Now())
 	effects.Stream = true // retries batches that could not be read or sent before
 	r.perform(effects)
+}
+
+// excuseFollowers tells the rules about the delays that are no follower's fault: the time for which this actor has not handled its tick,
+// that of the leader's own disk, and that of links which are too slow for all followers.
+func (r *replicaActor) excuseFollowers(wait time.Duration) {
+	const noticeable = 100 * time.Millisecond
+	if r.log.Config().Fsync {
+		wait = max(wait, r.log.Dir().Speed().Wait)
+	}
+	if r.areLinksCongested() {
+		wait = max(wait, r.leader.Lag(r.sys.Now()))
+	}
+	if wait >= noticeable {
+		r.leader.Excuse(wait)
+	}
+}
+
+// areLinksCongested returns whether records wait for the links to all followers in the ISR. One link alone does not show that its
+// follower is not the cause.
+func (r *replicaActor) areLinksCongested() bool {
+	isr, congested := r.leader.ISR(), 0
+	for _, s := range r.streams.all {
+		if slices.Contains(isr, s.broker) && s.link.isCongested() {
+			congested++
+		}
+	}
+	return congested >= max(2, len(isr)-1)
 }
 
 func (r *replicaActor) onAnnounceTick(msg *announceTick) {

@@ -19,7 +19,8 @@ type Alarm struct {
 	MinPause time.Duration // shortest time until the message is sent; 0 means leastPause
 
 	timer *time.Timer
-	due   time.Time // when timer fires; zero if it is not set
+	due   time.Time // deadline of the timer; zero if it is not set
+	rings time.Time // when the timer fires
 }
 
 // leastPause is the shortest time until an Alarm sends its message. It prevents a busy loop if a deadline has passed
@@ -31,14 +32,19 @@ func (a *Alarm) Set(deadline time.Time) {
 	if deadline.IsZero() || !a.due.IsZero() && !deadline.Before(a.due) {
 		return
 	}
+	now := a.Sys.Now()
+	pause := max(deadline.Sub(now), a.MinPause, leastPause)
 	a.due = deadline
-	pause := max(deadline.Sub(a.Sys.Now()), a.MinPause, leastPause)
+	a.rings = now.Add(pause)
 	if a.timer != nil {
 		a.timer.Reset(pause)
 		return
 	}
 	a.timer = a.Sys.SendAfter(pause, a.Actor, a.Message)
 }
+
+// Late returns for how long the message that has just arrived has waited in the mailbox.
+func (a *Alarm) Late() time.Duration { return max(a.Sys.Now().Sub(a.rings), 0) }
 
 // Rang informs the alarm that its message has arrived. From then on, Set can also choose a later time.
 func (a *Alarm) Rang() { a.due = time.Time{} }

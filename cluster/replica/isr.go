@@ -84,12 +84,34 @@ func (l *Leader) lags(f *follower, now time.Time) bool {
 // Kafka: every follower may lag for replica.lag.time.max.ms. Troupe allows a follower without a link at most maxUnlinkedLag.
 func (l *Leader) maxLag(f *follower) time.Duration {
 	if f.linked {
-		return l.leadership.MaxLag
+		return l.leadership.MaxLag + f.excused
 	}
 	return min(l.leadership.MaxLag, maxUnlinkedLag)
 }
 
 const maxUnlinkedLag = time.Second
+
+// Excuse gives the followers more time for the records that they lack now. The parameter "wait" is a delay that records have even without
+// a lagging follower, such as that of the leader's own disk. When all brokers are overloaded alike, a smaller ISR would not be faster.
+// A follower gets twice the delay, because its records may just miss the sync that is beginning.
+//
+// Kafka: the followers of an overloaded cluster leave the ISR.
+func (l *Leader) Excuse(wait time.Duration) {
+	for i := range l.followers {
+		f := &l.followers[i]
+		f.excused = max(f.excused, 2*wait)
+	}
+}
+
+// Lag returns the longest time for which a follower in the ISR has lacked a record that it still lacks.
+func (l *Leader) Lag(now time.Time) (lag time.Duration) {
+	for i := range l.followers {
+		if f := &l.followers[i]; f.inSync && f.lagTimer {
+			lag = max(lag, now.Sub(f.lagSince))
+		}
+	}
+	return lag
+}
 
 // Tick repeats probes and proposals that have no answer, and proposes to remove followers that lag. NextTick returns when to
 // call Tick.

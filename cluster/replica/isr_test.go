@@ -359,3 +359,36 @@ func TestFollowerOnSlowDiskStaysInISRWhileAnotherLags(t *testing.T) {
 		t.Errorf("proposal while broker 2 lags and broker 3 has a slow disk = %+v, want ISR %v", effects.Propose, want)
 	}
 }
+
+func TestExcusedFollowerLeavesISRLaterAndOnlyOnce(t *testing.T) {
+	leadership := three(1, 2, 3)
+	l := leading(leadership, log(3, 5), 2, 3)
+	l.Appended(6, t0)
+	l.Excuse(4 * time.Second)
+	l.Excuse(time.Second)
+	limit := t0.Add(leadership.MaxLag + 8*time.Second)
+	if p := l.Tick(limit).Propose; p != nil || l.Lag(limit) != limit.Sub(t0) {
+		t.Fatalf("proposal at the excused limit = %+v with a lag of %v, want none, and a lag of %v", p, l.Lag(limit), limit.Sub(t0))
+	}
+	l.Appended(7, limit)
+	l.Acknowledged(ack(2, 7, 7), limit)
+	l.Acknowledged(ack(3, 6, 6), limit)
+	if p := l.Tick(limit.Add(leadership.MaxLag + 1)).Propose; p == nil || !slices.Equal(p.Leaving, []wire.BrokerID{3}) {
+		t.Errorf("proposal after the usual limit for the next record = %+v, want that broker 3 leaves", p)
+	}
+}
+
+func TestFollowerThatHasWaitedForItsTurnIsNotProbed(t *testing.T) {
+	l := leading(three(1), log(3, 5), 2, 3)
+	l.Appended(6, t0)
+	turn := t0.Add(2 * stallTimeout)
+	l.Resumed(2, turn)
+	l.Sent(2, 6, 7)
+	if sent := l.Tick(turn.Add(stallTimeout - 1)).Send; len(sent) != 0 {
+		t.Errorf("messages shortly after the piece = %+v, want none", sent)
+	}
+	l.Resumed(2, turn.Add(stallTimeout))
+	if sent := l.Tick(turn.Add(stallTimeout)).Send; len(sent) != 1 {
+		t.Errorf("messages while the first piece has no answer = %+v, want a Probe", sent)
+	}
+}

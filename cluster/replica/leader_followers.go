@@ -55,7 +55,8 @@ type follower struct {
 	// The lag timer runs until the follower has acknowledged lagTarget, an earlier log end offset of the leader.
 	lagTimer  bool
 	lagTarget wire.Offset
-	lagSince  time.Time // when the lag timer started
+	lagSince  time.Time     // when the lag timer started
+	excused   time.Duration // further time for this run of the timer; see Excuse
 }
 
 // retryInterval is the time after which the leader repeats an unanswered proposal or Probe. For a Probe, the
@@ -314,4 +315,5 @@ func (f *follower) startLagTimer(l *Leader, now time.Time) {
 		return
 	}
 	f.lagTimer, f.lagTarget, f.lagSince = true, l.end, now
+	f.excused = 0
 }

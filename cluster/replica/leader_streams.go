@@ -79,6 +79,14 @@ func (l *Leader) Header(b wire.BrokerID, m *wire.Append) {
 	m.HighWatermark, m.LogStartOffset = l.highWatermark, l.start
 }
 
+// Resumed tells the leader that a piece for a broker has got its turn. A follower that has acknowledged all earlier pieces has made no
+// progress only because it has got nothing, so it needs no Probe.
+func (l *Leader) Resumed(b wire.BrokerID, now time.Time) {
+	if f := l.find(b); l.acknowledged(f) >= f.sent {
+		f.progressAt = now
+	}
+}
+
 // Sent tells the leader that the link has accepted an Append with the fields from Header. upTo is the end of its batches,
 // exclusive, and lastEpoch is the leader epoch of the last batch. For an Append without batches, upTo is PrevOffset and
 // lastEpoch is PrevEpoch.
