@@ -44,14 +44,14 @@ func TestProducersAreRebuiltFromCompactedLog(t *testing.T) {
 			cfg := compactedConfig()
 			var k *keyedLog
 			if snapshots { // each snapshot has the last batch of each producer
-				cfg.Producers = func() (list []wire.ProducerBatch) {
+				cfg.Producers = Freezing(func() (list []wire.ProducerBatch) {
 					for p := range wire.ProducerID(3) {
 						if last := k.EndOffset() - 3 + wire.Offset(p); last >= 0 {
 							list = append(list, wire.ProducerBatch{Producer: p, LastOffset: last, CurrentTxnStart: -1})
 						}
 					}
 					return list
-				}
+				})
 			}
 			k = openKeyedLog(t, fmt.Sprintf("%s/%t", path, snapshots), disk.OSFS{}, cfg)
 			for i := range 60 {

@@ -153,9 +153,9 @@ func TestCompactionStopsAtTransactionWithMarkerAboveHighWatermark(t *testing.T) 
 func TestCompactionKeepsLastMarkerOfProducerWithoutBatchInSnapshot(t *testing.T) {
 	l := compactedTransactions(t)
 	cfg := l.Config()
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		return []wire.ProducerBatch{{Producer: 1, Epoch: 3, LastSequence: -1, LastOffset: wire.NoOffset, CurrentTxnStart: -1}}
-	}
+	})
 	l.SetConfig(cfg)
 	for range 3 {
 		l.put(1, "a=1")

@@ -60,8 +60,11 @@ type LogConfig struct {
 	Truncated func(Truncated)
 	// Producers returns the state of the producers at the log's end, for a snapshot. It returns nil if the state is
 	// unknown. The appender's goroutine calls it when a new segment begins, after every 64 MiB, and in Close.
-	Producers func() []wire.ProducerBatch
+	Producers func() FrozenProducers
 }
+
+// FrozenProducers returns the entries of a producer snapshot. The keeper calls it later, so that no append waits for a long list.
+type FrozenProducers func() []wire.ProducerBatch
 
 // Synced reports that the log is durable below UpTo, or why it cannot be made durable. The report is about one
 // generation of the log (see Log.Generation). A receiver that knows a newer generation ignores the report.

@@ -93,10 +93,10 @@ func openSession(fsys disk.FS, boot string, h *history) (*session, error) {
 	cfg.Salvage = h.salvage
 	cfg.Synced = func(synced storage.Synced) { s.synced <- synced }
 	cfg.Truncated = func(c storage.Truncated) { s.truncated <- c }
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = storage.Freezing(func() []wire.ProducerBatch {
 		end := s.log.EndOffset()
 		return []wire.ProducerBatch{{Producer: producer, LastOffset: end - 1, Timestamp: h.digest(end), CurrentTxnStart: -1}}
-	}
+	})
 	if s.log, err = s.dir.OpenLog(crashRef, cfg); err != nil {
 		_ = s.dir.Close()
 		return nil, err

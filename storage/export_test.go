@@ -1,5 +1,7 @@
 package storage
 
+import "github.com/troupe-mq/troupe/wire"
+
 // Tick does the background work of a directory now, such as writing checkpoints. Otherwise the keeper, a goroutine, does
 // this work once in every CheckpointInterval.
 func (d *Dir) Tick() { d.keeper.tick() }
@@ -30,3 +32,14 @@ func (d *Dir) CleanWith(memory int64, goOn func() bool) {
 
 // Scrub verifies all segments once.
 func (d *Dir) Scrub() { d.scrub.pass(func(int64) bool { return true }) }
+
+// Freezing returns a LogConfig.Producers that calls list at once. A nil list means that the producers are unknown.
+func Freezing(list func() []wire.ProducerBatch) func() FrozenProducers {
+	return func() FrozenProducers {
+		producers := list()
+		if producers == nil {
+			return nil
+		}
+		return func() []wire.ProducerBatch { return producers }
+	}
+}

@@ -27,12 +27,12 @@ func TestLogFilesMatchFormat(t *testing.T) {
 	cfg := testLogConfig()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes = 400, 100
 	var l *Log
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		return []wire.ProducerBatch{
 			{Producer: 7, Epoch: 1, LastSequence: 3, LastOffset: 3, OffsetDelta: 1, Timestamp: 1_000, CoordinatorEpoch: -1, CurrentTxnStart: -1},
 			{Producer: 7, Epoch: 1, LastSequence: 5, LastOffset: l.EndOffset() - 1, OffsetDelta: 1, Timestamp: 2_000, CoordinatorEpoch: -1, CurrentTxnStart: -1},
 		}
-	}
+	})
 	l = openLog(t, d, cfg)
 	for i := range 8 {
 		var b record.Builder

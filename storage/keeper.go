@@ -31,7 +31,7 @@ type keeper struct {
 type snapshotJob struct {
 	log       *Log
 	offset    wire.Offset
-	producers []wire.ProducerBatch
+	producers FrozenProducers
 }
 
 // removal is a file or directory that the next tick removes. If its log was closed meanwhile, the file stays,
@@ -76,7 +76,7 @@ func (k *keeper) run() {
 }
 
 // snapshot requests a snapshot of a log's producers at offset.
-func (k *keeper) snapshot(l *Log, offset wire.Offset, producers []wire.ProducerBatch) {
+func (k *keeper) snapshot(l *Log, offset wire.Offset, producers FrozenProducers) {
 	k.mu.Lock()
 	k.snapshots = append(k.snapshots, snapshotJob{l, offset, producers})
 	k.mu.Unlock()
@@ -155,7 +155,7 @@ func (k *keeper) maintain() (deleted []string) {
 
 	for _, job := range snapshots {
 		if !job.log.closed.Load() {
-			d.handleError("write a producer snapshot of", job.log, job.log.writeSnapshot(job.offset, job.producers))
+			d.handleError("write a producer snapshot of", job.log, job.log.writeSnapshot(job.offset, job.producers()))
 		}
 	}
 	for _, job := range reindexed {
@@ -251,7 +251,8 @@ func (l *Log) writeSnapshotLocked(offset wire.Offset, producers []wire.ProducerB
 		return err
 	}
 	synced := l.config.Load().Tiered // the last batch of an active producer may soon be only in the store
-	if err := writeFileAtomically(l.dir.fsys, l.file(offset, snapshotSuffix), encodeProducers(producers), synced); err != nil {
+	content := encodeProducers(addTimeEntries(producers))
+	if err := writeFileAtomically(l.dir.fsys, l.file(offset, snapshotSuffix), content, synced); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -194,15 +194,15 @@ func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
 // appender must not use the log afterwards. During a truncation, Close saves no snapshot, because the producers' state may describe
 // removed batches.
 func (l *Log) Close() error {
-	var producers []wire.ProducerBatch
+	var producers FrozenProducers
 	if cfg := l.config.Load(); cfg.Producers != nil && !l.closed.Load() && !l.truncating.Load() {
 		producers = cfg.Producers()
 	}
 	return l.closeWith(producers)
 }
 
-// closeWith syncs and closes the log. It also saves the given producers as a snapshot, unless the list is nil.
-func (l *Log) closeWith(producers []wire.ProducerBatch) error {
+// closeWith syncs and closes the log. It also saves the given producers as a snapshot, unless they are nil.
+func (l *Log) closeWith(producers FrozenProducers) error {
 	if l.closed.Swap(true) {
 		return nil
 	}
@@ -222,7 +222,7 @@ func (l *Log) closeWith(producers []wire.ProducerBatch) error {
 }
 
 // saveForClose syncs the log, and saves what the keeper would otherwise save later.
-func (l *Log) saveForClose(producers []wire.ProducerBatch) error {
+func (l *Log) saveForClose(producers FrozenProducers) error {
 	// Leave the sync to the syncer, which may be syncing this log already.
 	l.dir.syncer.request(l)
 	if err := <-l.lastSync; err != nil {
@@ -234,7 +234,7 @@ func (l *Log) saveForClose(producers []wire.ProducerBatch) error {
 	snapped := n > 0 && l.snapshots[n-1] == end
 	l.mu.RUnlock()
 	if producers != nil && end > 0 && !snapped {
-		if err := l.writeSnapshot(end, producers); err != nil {
+		if err := l.writeSnapshot(end, producers()); err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,41 @@ var errSnapshot = errors.New("malformed producer snapshot")
 // castagnoli is the CRC-32C table for all checksums in this package.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// addTimeEntries returns the entries of a snapshot file. Kafka's format has no field for the append time of a producer. So an entry
+// without an epoch and a sequence has this time, and precedes the producer's other entries. A reader that does not know such
+// entries replaces their content by that of the next entry.
+func addTimeEntries(producers []wire.ProducerBatch) []wire.ProducerBatch {
+	entries := make([]wire.ProducerBatch, 0, 2*len(producers))
+	for i, p := range producers {
+		if first := i == 0 || producers[i-1].Producer != p.Producer; first && p.AppendedAt != 0 {
+			entries = append(entries, wire.ProducerBatch{
+				Producer: p.Producer, Epoch: -1, LastSequence: -1, Timestamp: p.AppendedAt, CoordinatorEpoch: -1, CurrentTxnStart: wire.NoOffset,
+				LastOffset: p.LastOffset, // with NoOffset, the compaction of older versions would keep the producer's last marker
+			})
+		}
+		entries = append(entries, p)
+	}
+	return entries
+}
+
+// applyTimeEntries is the reverse of addTimeEntries. It reuses the memory of the entries.
+func applyTimeEntries(entries []wire.ProducerBatch) []wire.ProducerBatch {
+	producers := entries[:0]
+	var timed wire.ProducerBatch // latest entry with a time
+	for i, e := range entries {
+		if followed := i+1 < len(entries) && entries[i+1].Producer == e.Producer; followed && e.Epoch == -1 && e.LastSequence == -1 {
+			timed = e
+			continue
+		}
+		if e.Producer == timed.Producer {
+			e.AppendedAt = timed.Timestamp
+		}
+		producers = append(producers, e)
+	}
+	return producers
+}
+
+// encodeProducers returns a file with the given entries, without their field AppendedAt.
 func encodeProducers(batches []wire.ProducerBatch) []byte {
 	b := make([]byte, 6, snapshotHeaderBytes+snapshotEntryBytes*len(batches))
 	binary.BigEndian.PutUint16(b, snapshotVersion)

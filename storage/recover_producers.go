@@ -28,6 +28,7 @@ func (l *Log) RecoverProducers(load func([]wire.ProducerBatch), replay func(h re
 		return err
 	}
 	if producers != nil {
+		l.completeAppendTimes(from, producers)
 		load(producers)
 	}
 	read := transactionsRead{from: from, open: openIn(producers)}
@@ -99,7 +100,8 @@ func (l *Log) readSnapshot(offset wire.Offset) ([]wire.ProducerBatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseProducers(content)
+	entries, err := parseProducers(content)
+	return applyTimeEntries(entries), err
 }
 
 // replay reads the batches between two offsets, and calls fn for each batch with a producer id. fn gets the segment, the

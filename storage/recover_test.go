@@ -279,12 +279,12 @@ func TestRecoverProducersLoadsNewestValidSnapshot(t *testing.T) {
 	d := openDir(t, path)
 	cfg := testLogConfig()
 	var l *Log
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		return []wire.ProducerBatch{
 			{Producer: 5, LastOffset: l.EndOffset() - 3, CurrentTxnStart: -1},
 			{Producer: 5, LastOffset: l.EndOffset() - 1, CurrentTxnStart: -1},
 		}
-	}
+	})
 	l = openLog(t, d, cfg)
 	for i := range 30 {
 		var b record.Builder
@@ -336,7 +336,7 @@ func TestRollWritesNoSnapshotIfProducersAreUnknown(t *testing.T) {
 	path := t.TempDir()
 	d := openDir(t, path)
 	cfg := testLogConfig()
-	cfg.Producers = func() []wire.ProducerBatch { return nil }
+	cfg.Producers = Freezing(func() []wire.ProducerBatch { return nil })
 	l := openLog(t, d, cfg)
 	for i := range 30 {
 		var b record.Builder
@@ -408,10 +408,10 @@ func TestOnlyLastBatchCanBeTornInSameBoot(t *testing.T) {
 
 func TestDirectoryInUseIsClosedWithoutAskingForProducers(t *testing.T) {
 	path, cfg := t.TempDir(), DefaultLogConfig()
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		t.Error("the state of the producers was read outside of the appender")
 		return nil
-	}
+	})
 	d := openDir(t, path)
 	if _, _, err := openLog(t, d, cfg).Append(record.EncodeMarker(wire.ProducerIdentity{}, record.Marker{}, 1), 0); err != nil {
 		t.Fatal(err)

@@ -145,7 +145,7 @@ func (l *Log) writeRequestedSnapshots() error {
 		return nil
 	}
 	for _, job := range l.dir.keeper.takeSnapshots(l) {
-		if err := l.writeSnapshotLocked(job.offset, job.producers); err != nil {
+		if err := l.writeSnapshotLocked(job.offset, job.producers()); err != nil {
 			return err
 		}
 	}
@@ -166,7 +166,8 @@ func (l *Log) AwaitSnapshot() {
 	}
 }
 
-// EncodeProducers returns the state of producers in the format of a snapshot file, for RequestReset.
+// EncodeProducers returns the state of producers in the format of a snapshot file, for RequestReset. It leaves out the
+// append times, which are those of another broker, and could double the size of the message.
 func EncodeProducers(producers []wire.ProducerBatch) string {
 	return string(encodeProducers(producers))
 }

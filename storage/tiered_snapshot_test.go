@@ -12,9 +12,9 @@ func openTieredLogWithProducer(t *testing.T) *Log {
 	t.Helper()
 	cfg := testLogConfig()
 	cfg.Tiered, cfg.TierEnd, cfg.RetentionBytes = true, 1, 0
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		return []wire.ProducerBatch{{Producer: 5, CurrentTxnStart: wire.NoOffset}}
-	}
+	})
 	l := openLog(t, openDir(t, t.TempDir()), cfg)
 	var b record.Builder
 	b.Reset(record.None, 0, false)

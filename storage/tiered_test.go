@@ -34,6 +34,9 @@ func TestPowerCutDuringResetLeavesNoEmptyLogWithoutItsProducers(t *testing.T) {
 			}
 			var got []wire.ProducerBatch
 			err = s.log.RecoverProducers(func(loaded []wire.ProducerBatch) { got = loaded }, func(record.Header, *record.Marker) {})
+			for i := range got {
+				got[i].AppendedAt = 0 // a reset has no append times, so recovery has added them
+			}
 			reset := s.log.EndOffset() == 700
 			if err != nil || reset != slices.Equal(got, want) {
 				t.Errorf("step %d: log ends at %d with the producers %v, %v; want %v exactly at 700", step, s.log.EndOffset(), got, err, want)

@@ -45,7 +45,7 @@ type transactionalLog struct {
 func openTransactionalLog(t testing.TB, path string, cfg LogConfig) *transactionalLog {
 	t.Helper()
 	l := &transactionalLog{t: t, path: path, truncations: make(chan Truncated, 1)}
-	cfg.Producers = l.snapshot
+	cfg.Producers = Freezing(l.snapshot)
 	cfg.Truncated = func(c Truncated) { l.truncations <- c }
 	l.cfg = cfg
 	l.start()
@@ -81,14 +81,15 @@ func (l *transactionalLog) recoverTransactions() {
 		l.t.Fatal(err)
 	}
 	want := l.firstOpen()
-	for producer, first := range open.first {
+	for producer, found := range open.byProducer {
+		first := found.first
 		if known, isOpen := want[producer]; !isOpen || known != first && known >= l.StartOffset() {
 			l.t.Fatalf("recovery found a transaction of producer %d from %d on, want these: %v", producer, first, want)
 		}
 	}
 	for producer, first := range want {
-		if _, found := open.first[producer]; !found && first >= l.StartOffset() {
-			l.t.Fatalf("recovery did not find the transaction of producer %d from %d on, only these: %v", producer, first, open.first)
+		if _, found := open.byProducer[producer]; !found && first >= l.StartOffset() {
+			l.t.Fatalf("recovery did not find the transaction of producer %d from %d on, only %d others", producer, first, len(open.byProducer))
 		}
 	}
 }

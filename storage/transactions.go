@@ -31,66 +31,79 @@ import (
 // A segment without any batch of a transaction has no index file, and its index is nil. Any other segment has an index
 // file, which may be empty. If this file is missing or wrong, the log builds it again.
 
-// openTransactions has the first offset of each open transaction. Its zero value is ready to use.
+// openTransactions is a list of the open transactions, in the order of their first offsets. Its zero value is ready to use.
 type openTransactions struct {
-	first map[wire.ProducerID]wire.Offset
-	// begun has the open transactions in the order of their first offsets, and also some transactions that have ended.
-	// The call oldest removes the ended ones from the front, so that it need not search through all open transactions.
-	begun []begunTransaction
+	byProducer  map[wire.ProducerID]*openTransaction
+	front, back *openTransaction
 }
 
-type begunTransaction struct {
-	producer wire.ProducerID
-	first    wire.Offset
+type openTransaction struct {
+	producer       wire.ProducerID
+	first          wire.Offset
+	earlier, later *openTransaction
 }
 
 // openIn returns the transactions that are open in a producer snapshot.
-func openIn(producers []wire.ProducerBatch) openTransactions {
-	open := openTransactions{first: map[wire.ProducerID]wire.Offset{}}
+func openIn(producers []wire.ProducerBatch) (open openTransactions) {
+	firsts := map[wire.ProducerID]wire.Offset{}
 	for i := range producers { // of several entries for one producer, the last one counts
 		if first := producers[i].CurrentTxnStart; first >= 0 {
-			open.first[producers[i].Producer] = first
+			firsts[producers[i].Producer] = first
 		} else {
-			delete(open.first, producers[i].Producer)
+			delete(firsts, producers[i].Producer)
 		}
 	}
-	for producer, first := range open.first {
-		open.begun = append(open.begun, begunTransaction{producer, first})
+	byFirst := func(a, b wire.ProducerID) int { return cmp.Compare(firsts[a], firsts[b]) }
+	for _, producer := range slices.SortedFunc(maps.Keys(firsts), byFirst) {
+		open.begin(producer, firsts[producer])
 	}
-	slices.SortFunc(open.begun, func(a, b begunTransaction) int { return cmp.Compare(a.first, b.first) })
 	return open
 }
 
-func (o *openTransactions) clone() openTransactions {
-	return openTransactions{maps.Clone(o.first), slices.Clone(o.begun)}
+func (o *openTransactions) clone() (cloned openTransactions) {
+	for t := o.front; t != nil; t = t.later {
+		cloned.begin(t.producer, t.first)
+	}
+	return cloned
 }
 
 // begin adds a transaction whose first record is the newest one in the log.
 func (o *openTransactions) begin(producer wire.ProducerID, first wire.Offset) {
-	if o.first == nil {
-		o.first = map[wire.ProducerID]wire.Offset{}
+	if o.byProducer == nil {
+		o.byProducer = map[wire.ProducerID]*openTransaction{}
 	}
-	if len(o.begun) >= 2*len(o.first)+16 {
-		o.begun = slices.DeleteFunc(o.begun, o.hasEnded)
+	t := &openTransaction{producer: producer, first: first, earlier: o.back}
+	if o.back == nil {
+		o.front = t
+	} else {
+		o.back.later = t
 	}
-	o.first[producer] = first
-	o.begun = append(o.begun, begunTransaction{producer, first})
+	o.byProducer[producer], o.back = t, t
 }
 
-func (o *openTransactions) hasEnded(t begunTransaction) bool {
-	first, open := o.first[t.producer]
-	return !open || first != t.first
+func (o *openTransactions) end(t *openTransaction) {
+	delete(o.byProducer, t.producer)
+	if t.earlier == nil {
+		o.front = t.later
+	} else {
+		t.earlier.later = t.later
+	}
+	if t.later == nil {
+		o.back = t.earlier
+	} else {
+		t.later.earlier = t.earlier
+	}
 }
 
 // add updates the open transactions for a batch. If the batch ends a transaction that has records in this log, add
 // returns the first offset of the transaction and true. m is the marker of a control batch. It is nil if compaction has
 // emptied the batch.
 func (o *openTransactions) add(h *record.Header, m *record.Marker) (first wire.Offset, ended bool) {
-	first, open := o.first[h.Producer]
+	t, open := o.byProducer[h.Producer]
 	switch {
 	case h.Control() && m != nil && open:
-		delete(o.first, h.Producer)
-		return first, true
+		o.end(t)
+		return t.first, true
 	case !h.Control() && h.Transactional() && h.Count > 0 && !open:
 		o.begin(h.Producer, h.BaseOffset)
 	}
@@ -108,13 +121,10 @@ func (o *openTransactions) addForIndex(h *record.Header, m *record.Marker) (Abor
 
 // oldest returns the first offset of the oldest open transaction, or math.MaxInt64 if none is open.
 func (o *openTransactions) oldest() wire.Offset {
-	for len(o.begun) > 0 && o.hasEnded(o.begun[0]) {
-		o.begun = o.begun[1:]
-	}
-	if len(o.begun) == 0 {
+	if o.front == nil {
 		return math.MaxInt64
 	}
-	return o.begun[0].first
+	return o.front.first
 }
 
 // ofTransaction returns whether a batch belongs to a transaction or ends one.

@@ -50,7 +50,7 @@ func openTransacted(fsys disk.FS, boot string, k *transacted) (*transactedSessio
 	logCfg.Compact, logCfg.Delete, logCfg.MinDirtyRatio, logCfg.DeleteRetention = true, false, 0.1, 0
 	logCfg.Synced = func(synced storage.Synced) { s.synced <- synced }
 	logCfg.Truncated = func(c storage.Truncated) { s.truncated <- c }
-	logCfg.Producers = func() []wire.ProducerBatch {
+	logCfg.Producers = storage.Freezing(func() []wire.ProducerBatch {
 		if !s.recovered {
 			return nil
 		}
@@ -59,7 +59,7 @@ func openTransacted(fsys disk.FS, boot string, k *transacted) (*transactedSessio
 			list = append(list, p)
 		}
 		return list
-	}
+	})
 	if s.log, err = s.dir.OpenLog(crashRef, logCfg); err == nil {
 		err = s.recover()
 	}

@@ -38,8 +38,12 @@ func TestOldestOpenTransactionIsFound(t *testing.T) {
 		if got := open.oldest(); got != oldest {
 			t.Fatalf("first offset of the oldest open transaction at %d = %d, want %d", offset, got, oldest)
 		}
-		if len(open.begun) > 2*100+16 {
-			t.Fatalf("entries for %d open transactions = %d, want at most %d", len(want), len(open.begun), 2*100+16)
+		entries := 0
+		for e := open.front; e != nil; e = e.later {
+			entries++
+		}
+		if entries != len(want) { // ended transactions must not pile up, since one append would have to remove them all
+			t.Fatalf("entries for %d open transactions = %d, want one for each", len(want), entries)
 		}
 	}
 }

@@ -23,9 +23,9 @@ func closedDir(t *testing.T) (path string, batches [][]byte) {
 	d := openDir(t, path)
 	cfg := testLogConfig()
 	var l *Log
-	cfg.Producers = func() []wire.ProducerBatch {
+	cfg.Producers = Freezing(func() []wire.ProducerBatch {
 		return []wire.ProducerBatch{{Producer: 3, LastOffset: l.EndOffset() - 1, CurrentTxnStart: -1}}
-	}
+	})
 	l = openLog(t, d, cfg)
 	batches = fill(t, l, 50, 4)
 	l.SetHighWatermark(100)

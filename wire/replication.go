@@ -236,4 +236,6 @@ type ProducerBatch struct {
 	// These fields are the same in all entries of a producer.
 	CoordinatorEpoch int32  // epoch in the producer's last transaction marker; -1 without one
 	CurrentTxnStart  Offset // first offset of the producer's open transaction; NoOffset without one
+	// AppendedAt is when the broker appended the producer's last batch or marker, in milliseconds since 1970; 0 if that is unknown.
+	AppendedAt int64
 }

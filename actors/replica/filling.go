@@ -59,11 +59,11 @@ func fillLog(a assignment, log *storage.Log, producers *replica.Producers, now i
 	return f.producers
 }
 
-func (f *Filling) snapshot() []wire.ProducerBatch {
+func (f *Filling) snapshot() storage.FrozenProducers {
 	if f.accounted != f.log.EndOffset() {
 		return nil
 	}
-	return append([]wire.ProducerBatch{}, f.producers.Snapshot()...)
+	return f.producers.Freeze().Snapshot
 }
 
 // onSynced replaces the waiting report, but keeps its error. The syncer and the journal call it concurrently.

@@ -311,12 +311,12 @@ func (r *replicaActor) onLogTruncated(ctx actor.Context, msg *logTruncated) {
 		return
 	}
 	r.generation = msg.Generation
-	log, self, send, now := r.log, r.self, r.sys.Send, r.sys.Now().UnixMilli()
+	log, self, sys := r.log, r.self, r.sys
 	recovered := &producersRecovered{generation: msg.Generation}
 	r.sys.Background(func() {
 		log.AwaitSnapshot()
-		recovered.producers, recovered.err = recoverProducers(log, now)
-		send(self, recovered)
+		recovered.producers, recovered.err = recoverProducers(sys, log)
+		sys.Send(self, recovered)
 	})
 }
 

@@ -71,7 +71,7 @@ type deletedRecords struct {
 }
 
 type describeProducers struct {
-	reply chan<- []wire.ProducerState
+	reply chan<- *replica.ProducerSet
 }
 
 // applyRetention makes a replica delete the records that its topic no longer keeps.

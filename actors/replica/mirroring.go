@@ -60,7 +60,7 @@ func (v *LeaderView) MirrorBatches(from wire.Offset) ([]byte, error) {
 // the log start if that fails.
 func (v *LeaderView) LastStableAt(end wire.Offset) wire.Offset {
 	start, producers := v.Log.StartOffset(), replica.NewProducers()
-	load, replay := restoring(producers, 0)
+	load, replay := restoring(producers)
 	if end <= start || v.Log.ProducersAt(end, load, replay) != nil {
 		return start
 	}
@@ -174,7 +174,8 @@ func (r *replicaActor) abortOrphans() {
 		return
 	}
 	// Once the log has no batch from before the promotion, this end is NoOffset, and no transaction is an orphan.
-	orphans := mirror.Orphans(r.producers.States(), r.log.EpochEnd(promoted-1).EndOffset)
+	promotionOffset := r.log.EpochEnd(promoted - 1).EndOffset
+	orphans := mirror.Orphans(r.producers.OpenBelow(promotionOffset), promotionOffset)
 	if len(orphans) == 0 {
 		return
 	}

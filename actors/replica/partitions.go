@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -183,12 +184,15 @@ func (ps *Partitions) Trim(part *Partition, below wire.Offset) {
 
 // Producers describes the idempotent producers of a partition, as the replica on this broker knows them.
 func (ps *Partitions) Producers(ctx context.Context, topic wire.TopicID, partition int32) ([]wire.ProducerState, error) {
-	reply := make(chan []wire.ProducerState, 1)
-	states, err := askReplica(ps, topic, partition, (*Partition).Replica, &describeProducers{reply: reply}, reply)(ctx)
-	if err == nil && states == nil {
-		err = wire.NotLeaderOrFollower
+	reply := make(chan *replica.ProducerSet, 1)
+	frozen, err := askReplica(ps, topic, partition, (*Partition).Replica, &describeProducers{reply: reply}, reply)(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case frozen == nil:
+		return nil, wire.NotLeaderOrFollower
 	}
-	return states, err
+	return frozen.States(), nil
 }
 
 // askReplica sends a request to a replica actor. It returns a function that waits until the actor replies, the actor ends,

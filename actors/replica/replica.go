@@ -82,7 +82,7 @@ type replicaConfig struct {
 type logHooks struct {
 	synced    func(storage.Synced)
 	truncated func(storage.Truncated)
-	producers func() []wire.ProducerBatch
+	producers func() storage.FrozenProducers
 	damaged   func()
 }
 
@@ -181,20 +181,23 @@ func (r *replicaActor) onStarted(ctx actor.Context) {
 // snapshotProducers returns the producers' state for the present log end offset, or nil if the state may lack a batch.
 // That happens if the actor panicked between the append of a batch and the update of the state. snapshotProducers is
 // called while the actor appends, and when the log is closed after the actor has ended.
-func (r *replicaActor) snapshotProducers() []wire.ProducerBatch {
+func (r *replicaActor) snapshotProducers() storage.FrozenProducers {
 	if r.writing != nil { // a segment begins between two batches of one Append
 		r.accountWritten()
 	}
 	if r.producers == nil || r.accounted != r.log.EndOffset() {
 		return nil
 	}
-	snapshot := append([]wire.ProducerBatch{}, r.producers.Snapshot()...)
-	if planted.SnapshotWithoutOpen {
-		for i := range snapshot {
-			snapshot[i].CurrentTxnStart = wire.NoOffset
+	frozen := r.producers.Freeze()
+	return func() []wire.ProducerBatch {
+		snapshot := frozen.Snapshot()
+		if planted.SnapshotWithoutOpen {
+			for i := range snapshot {
+				snapshot[i].CurrentTxnStart = wire.NoOffset
+			}
 		}
+		return snapshot
 	}
-	return snapshot
 }
 
 func (r *replicaActor) onLogOpened(ctx actor.Context, msg *logOpened) {
@@ -294,16 +297,22 @@ func (r *replicaActor) onDescribeProducers(msg *describeProducers) {
 		msg.reply <- nil
 		return
 	}
-	msg.reply <- r.producers.States()
+	msg.reply <- new(r.producers.Freeze())
 }
 
+// onExpireProducers removes some expired producers. If more are left, it sends the message again, so that other messages get their turn.
 func (r *replicaActor) onExpireProducers(msg *expireProducers) {
 	if r.producers == nil {
 		return
 	}
 	before := r.sys.Now().Add(-msg.silentFor)
-	if expired := r.producers.Expire(before.UnixMilli()); expired > 0 {
+	expired, more := r.producers.ExpireSome(before.UnixMilli())
+	if expired > 0 {
 		r.logger.Debug("producers expired", "count", expired)
+	}
+	if more {
+		r.sys.Send(r.self, msg)
+		return
 	}
 	if r.guards != nil {
 		r.guards.Expire(before)

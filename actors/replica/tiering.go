@@ -156,13 +156,13 @@ func (r *replicaActor) prepareReset(s *stream, reset *wire.Truncate) {
 	s.resetting = true
 	prepared := &resetPrepared{stream: s, reset: *reset}
 	log, self, sys, start := r.log, r.self, r.sys, r.log.StartOffset()
-	remembered := r.producers.Before(start) // stands in for a snapshot that is lost, or not written yet
+	remembered := r.producers.Freeze() // stands in for a snapshot that is lost, or not written yet
 	sys.Background(func() {
 		producers := replica.NewProducers()
-		load, replay := restoring(producers, sys.Now().UnixMilli())
+		load, replay := restoring(producers)
 		prepared.err = log.ProducersAt(prepared.reset.To, func(snapshot []wire.ProducerBatch) {
 			if snapshot == nil {
-				snapshot, prepared.outdated = remembered, log.StartOffset() != start
+				snapshot, prepared.outdated = remembered.Before(start), log.StartOffset() != start
 			}
 			load(snapshot)
 		}, replay)

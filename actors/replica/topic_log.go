@@ -29,7 +29,7 @@ func openLog(sys *system.System, a assignment, run uint64, hooks logHooks, logge
 	a.dir.OpenLogAsync(a.ref(), cfg, func(log *storage.Log, err error) {
 		var producers *replica.Producers
 		if err == nil {
-			log, producers, err = recoverOrRefill(a, log, cfg, now, logger)
+			log, producers, err = recoverOrRefill(sys, a, log, cfg, logger)
 		}
 		if err != nil || a.fill == nil {
 			handOver(log, producers, err)
@@ -42,15 +42,17 @@ func openLog(sys *system.System, a assignment, run uint64, hooks logHooks, logge
 // recoverOrRefill recovers the producers' state of a log that was just opened. If the log is damaged, and other replicas
 // may have the records, recoverOrRefill opens the log once more. Package storage has recorded the damage by then. So the second
 // OpenLog sets the damaged end of the log aside, and marks the log as incomplete. If recoverOrRefill returns an error, the log is closed.
-func recoverOrRefill(a assignment, log *storage.Log, cfg storage.LogConfig, now int64, logger *slog.Logger) (*storage.Log, *replica.Producers, error) {
-	producers, err := recoverProducers(log, now)
+func recoverOrRefill(
+	sys *system.System, a assignment, log *storage.Log, cfg storage.LogConfig, logger *slog.Logger,
+) (*storage.Log, *replica.Producers, error) {
+	producers, err := recoverProducers(sys, log)
 	if cfg.Salvage && errors.As(err, new(*storage.CorruptionError)) {
 		closeLog(log, logger)
 		cfg.Refill = true
 		if log, err = a.dir.OpenLog(a.ref(), cfg); err != nil {
 			return nil, nil, err
 		}
-		producers, err = recoverProducers(log, now)
+		producers, err = recoverProducers(sys, log)
 	}
 	if err != nil {
 		closeLog(log, logger)

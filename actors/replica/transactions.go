@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/planted"
+	"github.com/troupe-mq/troupe/actors/system"
 	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
@@ -264,24 +265,34 @@ func (r *replicaActor) updateStable(highWatermark wire.Offset) {
 	}
 }
 
-// recoverProducers reads the state of the producers from a log. It reads the disk, so it must not run in an actor.
-func recoverProducers(log *storage.Log, now int64) (*replica.Producers, error) {
+// recoverProducers reads the state of the producers from a log, without those that have expired. It reads the disk, so it must not
+// run in an actor.
+func recoverProducers(sys *system.System, log *storage.Log) (*replica.Producers, error) {
 	producers := replica.NewProducers()
 	if planted.ProducersNotRecovered {
 		return producers, nil
 	}
-	return producers, log.RecoverProducers(restoring(producers, now))
+	now, appendedAt := sys.Now(), log.LatestAppendTimes()
+	err := log.RecoverProducers(
+		func(batches []wire.ProducerBatch) { producers.Load(batches, now.UnixMilli()) },
+		func(h record.Header, m *record.Marker) { replayBatch(producers, &h, m, appendedAt(h.BaseOffset)) })
+	producers.Expire(now.Add(-sys.Image.Load().ProducerExpiry()).UnixMilli())
+	return producers, err
 }
 
-// restoring returns the functions with which a log restores the state of its producers.
-func restoring(producers *replica.Producers, now int64) (load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) {
-	return func(batches []wire.ProducerBatch) { producers.Load(batches, now) }, func(h record.Header, m *record.Marker) {
-		switch {
-		case !h.Control():
-			producers.Appended(batchOf(&h), h.BaseOffset, now)
-		case m != nil:
-			producers.Ended(newMarker(&h, m), h.BaseOffset, now)
-		}
+// restoring returns the functions with which a log restores the state of its producers, for a reader that does not need their append times.
+func restoring(producers *replica.Producers) (load func([]wire.ProducerBatch), replay func(record.Header, *record.Marker)) {
+	load = func(batches []wire.ProducerBatch) { producers.Load(batches, 0) }
+	return load, func(h record.Header, m *record.Marker) { replayBatch(producers, &h, m, 0) }
+}
+
+// replayBatch adds a batch that was read from the log to the state of the producers.
+func replayBatch(producers *replica.Producers, h *record.Header, m *record.Marker, appendedAt int64) {
+	switch {
+	case !h.Control():
+		producers.Appended(batchOf(h), h.BaseOffset, appendedAt)
+	case m != nil:
+		producers.Ended(newMarker(h, m), h.BaseOffset, appendedAt)
 	}
 }
 

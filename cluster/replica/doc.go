@@ -46,7 +46,7 @@
 //	min_isr.go           which batches the leader refuses while too few replicas are in sync
 //	copies.go            which log a broker uses if it has a partition in several directories
 //	inquiry.go           how long a leader answers clients after its broker has lost contact with the controller
-//	producers.go         idempotent producers
+//	producers.go         idempotent producers; producer_tree.go, how they are stored, frozen and expired
 //	transactions.go      open transactions, their markers, and the last stable offset
 //	guards.go            batches that have to wait until the coordinator has confirmed their transaction
 //	parked.go            produce requests that wait for the high watermark

@@ -99,7 +99,7 @@ func (g *Guards[T]) Admit(b Batch, bytes int, request T, now time.Time) (a Admis
 		if _, isDuplicate, err := g.producers.Check(b); isDuplicate || err != nil {
 			return a, err
 		}
-		if held != nil && b.Sequence > held.first && g.producers.byID[b.Producer] == nil {
+		if held != nil && b.Sequence > held.first && g.producers.lookUp(b.Producer) == nil {
 			return a, wire.Errorf(wire.OutOfOrderSequenceNumber,
 				"producer %d sent sequence %d, but sequence %d is not appended yet", b.Producer, b.Sequence, held.first)
 		}
@@ -126,7 +126,7 @@ func (g *Guards[T]) Admit(b Batch, bytes int, request T, now time.Time) (a Admis
 // or its epoch is older than the producer's. Producers.Check refuses an old epoch with INVALID_PRODUCER_EPOCH, from
 // which clients recover. CheckEnlisted must not refuse such a batch with INVALID_TXN_STATE: this is fatal for some clients.
 func (p *Producers) needsNoGuard(b Batch) bool {
-	known := p.byID[b.Producer]
+	known := p.lookUp(b.Producer)
 	return known != nil && (b.Epoch < known.epoch || b.Epoch == known.epoch && known.currentTxnStart != wire.NoOffset)
 }
 
@@ -176,7 +176,7 @@ func (g *Guards[T]) Answered(id wire.ProducerID, number uint64, refusal error, n
 	}
 	released := Released[T]{Batches: g.release(held), Err: refusal}
 	held.asked, held.confirmed = false, refusal == nil
-	remember := code.Retriable() && held.version < wire.TransactionV2 && g.producers.byID[id] == nil && len(g.byID) <= maxRemembered
+	remember := code.Retriable() && held.version < wire.TransactionV2 && g.producers.lookUp(id) == nil && len(g.byID) <= maxRemembered
 	if refusal != nil && !remember {
 		delete(g.byID, id)
 	}

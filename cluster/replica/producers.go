@@ -30,12 +30,21 @@ func (b Batch) lastSequence() wire.Sequence { return b.Sequence.Next(b.Count - 1
 // give the same state on every replica, and after every restart. Only the expiry times of producers may differ, because
 // they depend on the broker's clock. transactions.go has the part about transactions.
 type Producers struct {
-	byID  map[wire.ProducerID]*producer
-	open  openTransactions
-	ended endedTransactions
+	ProducerSet
+	generation uint64 // number of calls of Freeze
+	open       openTransactions
+	ended      endedTransactions
+}
+
+// ProducerSet has the producers of a partition. Its lists take time in proportion to the producers, so an actor passes the result of
+// Producers.Freeze to another goroutine, which asks for them.
+type ProducerSet struct {
+	root  *producer // see producer_tree.go
+	count int
 }
 
 type producer struct {
+	node
 	id               wire.ProducerID
 	epoch            wire.ProducerEpoch
 	coordinatorEpoch int32                // coordinator epoch in the last transaction marker; -1 without a marker
@@ -43,15 +52,15 @@ type producer struct {
 	lastSeen         int64                // when the last batch or marker was appended, by the broker's clock, in milliseconds since 1970
 	batches          []wire.ProducerBatch // last batches of this epoch, in the order of the log
 
-	currentTxnStart wire.Offset // first offset of the open transaction; NoOffset without one
-	earlier, later  *producer   // neighbours in openTransactions
+	currentTxnStart wire.Offset      // first offset of the open transaction; NoOffset without one
+	transaction     *openTransaction // entry of the open transaction in Producers.open; not for readers of a frozen set
 }
 
 // NewProducers returns the state of an empty log.
 func NewProducers() *Producers { return &Producers{} }
 
 // Len returns the number of known producers.
-func (p *Producers) Len() int { return len(p.byID) }
+func (s ProducerSet) Len() int { return s.count }
 
 // Check validates a batch before it is appended. For transactional batches of clients, the leader calls Guards.Admit first.
 //
@@ -70,7 +79,7 @@ func (p *Producers) Len() int { return len(p.byID) }
 //
 // The batches of coordinators have no sequence, and cannot be duplicates.
 func (p *Producers) Check(b Batch) (duplicate wire.ProducerBatch, isDuplicate bool, err error) {
-	known := p.byID[b.Producer]
+	known := p.lookUp(b.Producer)
 	if known == nil {
 		if b.Version >= wire.TransactionV2 && b.Sequence > 0 {
 			return duplicate, false, wire.Errorf(wire.OutOfOrderSequenceNumber,
@@ -127,9 +136,9 @@ func (known *producer) checkSequence(b Batch) (duplicate wire.ProducerBatch, isD
 // the time of the broker's clock, in milliseconds since 1970. Appended does not check the batch, because only the leader may
 // refuse a batch.
 func (p *Producers) Appended(b Batch, base wire.Offset, now int64) {
-	known := p.find(b.Producer)
+	known := p.touch(b.Producer, now)
 	known.enter(b.Epoch)
-	known.lastTimestamp, known.lastSeen = b.Timestamp, now
+	known.lastTimestamp = b.Timestamp
 	if b.Sequence >= 0 {
 		known.remember(wire.ProducerBatch{
 			Producer: b.Producer, Epoch: b.Epoch, LastSequence: b.lastSequence(),
@@ -138,21 +147,8 @@ func (p *Producers) Appended(b Batch, base wire.Offset, now int64) {
 	}
 	if b.Transactional && known.currentTxnStart == wire.NoOffset {
 		known.currentTxnStart = base
-		p.open.add(known)
+		known.transaction = p.open.add(known.id, base)
 	}
-}
-
-// find returns the state of a producer. It adds an unknown producer.
-func (p *Producers) find(id wire.ProducerID) *producer {
-	known := p.byID[id]
-	if known == nil {
-		if p.byID == nil {
-			p.byID = make(map[wire.ProducerID]*producer)
-		}
-		known = &producer{id: id, epoch: -1, coordinatorEpoch: -1, currentTxnStart: wire.NoOffset}
-		p.byID[id] = known
-	}
-	return known
 }
 
 // enter sets the epoch. In a new epoch the sequences begin at 0 again, so enter removes the remembered batches.
@@ -170,42 +166,49 @@ func (known *producer) remember(b wire.ProducerBatch) {
 }
 
 // Load restores the state from a snapshot, in which the batches of each producer are sorted from old to new. Afterwards the caller calls
-// Appended for each batch, and Ended for each marker, that the log has after the snapshot.
+// Appended for each batch, and Ended for each marker, that the log has after the snapshot. A producer without an append time gets now.
 func (p *Producers) Load(batches []wire.ProducerBatch, now int64) {
 	for _, b := range batches {
-		known := p.find(b.Producer)
+		known := p.touch(b.Producer, cmp.Or(b.AppendedAt, now))
 		known.enter(b.Epoch)
 		known.coordinatorEpoch, known.currentTxnStart = b.CoordinatorEpoch, b.CurrentTxnStart
-		known.lastTimestamp, known.lastSeen = b.Timestamp, now
+		known.lastTimestamp = b.Timestamp
 		if b.LastSequence >= 0 {
 			known.remember(b)
 		}
 	}
-	p.open.load(p.byID)
+	p.loadOpen()
+}
+
+// sorted returns all producers, ordered by id.
+func (s ProducerSet) sorted() []*producer {
+	all := s.root.appendAll(make([]*producer, 0, s.count))
+	slices.SortFunc(all, func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
+	return all
 }
 
 // Snapshot returns the state for Load: every remembered batch, ordered by producer, oldest first. A producer without remembered
-// batches has one entry, with LastSequence -1.
-func (p *Producers) Snapshot() []wire.ProducerBatch {
-	var all []wire.ProducerBatch
-	for id, known := range p.byID {
+// batches has one entry, with LastSequence -1. The result is never nil.
+func (s ProducerSet) Snapshot() []wire.ProducerBatch {
+	all := make([]wire.ProducerBatch, 0, s.count)
+	for _, known := range s.sorted() {
 		first := len(all)
 		all = append(all, known.batches...)
 		if len(known.batches) == 0 {
-			all = append(all, wire.ProducerBatch{Producer: id, Epoch: known.epoch, LastSequence: -1, LastOffset: wire.NoOffset})
+			all = append(all, wire.ProducerBatch{Producer: known.id, Epoch: known.epoch, LastSequence: -1, LastOffset: wire.NoOffset})
 		}
 		for i := first; i < len(all); i++ {
 			all[i].CoordinatorEpoch, all[i].CurrentTxnStart = known.coordinatorEpoch, known.currentTxnStart
+			all[i].AppendedAt = known.lastSeen
 		}
 		all[len(all)-1].Timestamp = known.lastTimestamp
 	}
-	slices.SortStableFunc(all, func(a, b wire.ProducerBatch) int { return cmp.Compare(a.Producer, b.Producer) })
 	return all
 }
 
 // Before is like Snapshot, but has only the remembered batches and the open transactions that began below an offset.
-func (p *Producers) Before(offset wire.Offset) []wire.ProducerBatch {
-	older := slices.DeleteFunc(p.Snapshot(), func(b wire.ProducerBatch) bool { return b.LastSequence < 0 || b.LastOffset >= offset })
+func (s ProducerSet) Before(offset wire.Offset) []wire.ProducerBatch {
+	older := slices.DeleteFunc(s.Snapshot(), func(b wire.ProducerBatch) bool { return b.LastSequence < 0 || b.LastOffset >= offset })
 	for i := range older {
 		if older[i].CurrentTxnStart >= offset {
 			older[i].CurrentTxnStart = wire.NoOffset
@@ -216,8 +219,8 @@ func (p *Producers) Before(offset wire.Offset) []wire.ProducerBatch {
 
 // Newest is like Snapshot, but keeps only about the given number of entries: those of the latest batches, and those
 // of producers with an open transaction.
-func (p *Producers) Newest(entries int) []wire.ProducerBatch {
-	all := p.Snapshot()
+func (s ProducerSet) Newest(entries int) []wire.ProducerBatch {
+	all := s.Snapshot()
 	if len(all) <= entries {
 		return all
 	}
@@ -233,34 +236,34 @@ func (p *Producers) Newest(entries int) []wire.ProducerBatch {
 }
 
 // States returns the description of each producer, ordered by id.
-func (p *Producers) States() []wire.ProducerState {
-	states := make([]wire.ProducerState, 0, len(p.byID))
-	for id, known := range p.byID {
-		state := wire.ProducerState{
-			Producer: id, Epoch: known.epoch, LastSequence: -1, LastOffset: wire.NoOffset,
-			LastTimestamp: known.lastTimestamp, CoordinatorEpoch: known.coordinatorEpoch, CurrentTxnStart: known.currentTxnStart,
-		}
-		if n := len(known.batches); n > 0 {
-			state.LastSequence, state.LastOffset = known.batches[n-1].LastSequence, known.batches[n-1].LastOffset
-		}
-		states = append(states, state)
+func (s ProducerSet) States() []wire.ProducerState {
+	states := make([]wire.ProducerState, 0, s.count)
+	for _, known := range s.sorted() {
+		states = append(states, known.state())
 	}
-	slices.SortFunc(states, func(a, b wire.ProducerState) int { return cmp.Compare(a.Producer, b.Producer) })
 	return states
 }
 
+func (known *producer) state() wire.ProducerState {
+	state := wire.ProducerState{
+		Producer: known.id, Epoch: known.epoch, LastSequence: -1, LastOffset: wire.NoOffset,
+		LastTimestamp: known.lastTimestamp, CoordinatorEpoch: known.coordinatorEpoch, CurrentTxnStart: known.currentTxnStart,
+	}
+	if n := len(known.batches); n > 0 {
+		state.LastSequence, state.LastOffset = known.batches[n-1].LastSequence, known.batches[n-1].LastOffset
+	}
+	return state
+}
+
 // Expire removes the producers without an open transaction whose last batch or marker arrived before cutoff. It returns
-// their number. cutoff is a time of the broker's clock, in milliseconds since 1970.
+// their number. cutoff is a time of the broker's clock, in milliseconds since 1970. An actor calls ExpireSome instead.
 //
 // Kafka: uses the timestamps of the records, so a producer that imports old records expires while it is active.
 // Troupe uses the time at which the broker appended the last batch or marker.
 func (p *Producers) Expire(cutoff int64) int {
-	expired := 0
-	for id, known := range p.byID {
-		if known.lastSeen < cutoff && known.currentTxnStart == wire.NoOffset {
-			delete(p.byID, id)
-			expired++
-		}
+	before := p.count
+	for more := true; more; {
+		_, more = p.ExpireSome(cutoff)
 	}
-	return expired
+	return before - p.count
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -48,7 +49,7 @@ type Ended struct {
 //   - In TransactionV2, a marker has a higher epoch than the records of its transaction. A marker with the epoch of the
 //     open transaction repeats the marker of the previous transaction, and is refused.
 func (p *Producers) CheckMarker(m Marker) error {
-	known := p.byID[m.Producer]
+	known := p.lookUp(m.Producer)
 	if known == nil {
 		return nil
 	}
@@ -80,7 +81,7 @@ func (p *Producers) CheckMarker(m Marker) error {
 //
 // Kafka: does not check this.
 func (p *Producers) CheckCoordinator(id wire.ProducerID, epoch int32) error {
-	if known := p.byID[id]; known != nil && epoch < known.coordinatorEpoch {
+	if known := p.lookUp(id); known != nil && epoch < known.coordinatorEpoch {
 		return wire.Errorf(wire.NotCoordinator,
 			"the answer is from coordinator epoch %d, but producer %d has a marker from epoch %d",
 			epoch, id, known.coordinatorEpoch)
@@ -92,22 +93,30 @@ func (p *Producers) CheckCoordinator(id wire.ProducerID, epoch int32) error {
 // now is the broker's time, in milliseconds since 1970. Ended returns false if the producer had no open transaction in this partition:
 // then nothing changes for consumers. Ended does not check the marker: see CheckMarker.
 func (p *Producers) Ended(m Marker, offset wire.Offset, now int64) (Ended, bool) {
-	known := p.find(m.Producer)
+	known := p.touch(m.Producer, now)
 	known.enter(m.Epoch)
 	known.coordinatorEpoch = max(known.coordinatorEpoch, m.CoordinatorEpoch)
-	known.lastTimestamp, known.lastSeen = m.Timestamp, now
+	known.lastTimestamp = m.Timestamp
 	if known.currentTxnStart == wire.NoOffset {
 		return Ended{}, false
 	}
 	ended := Ended{Producer: m.Producer, First: known.currentTxnStart, Marker: offset, Aborted: !m.Commit}
-	known.currentTxnStart = wire.NoOffset
-	p.open.remove(known)
+	p.open.remove(known.transaction)
+	known.currentTxnStart, known.transaction = wire.NoOffset, nil
 	p.ended.add(ended.First, offset)
 	return ended, true
 }
 
 // OpenTransactions returns the number of open transactions.
 func (p *Producers) OpenTransactions() int { return p.open.count }
+
+// OpenBelow describes the producers whose open transactions began below an offset, oldest first.
+func (p *Producers) OpenBelow(offset wire.Offset) (states []wire.ProducerState) {
+	for t := p.open.first; t != nil && t.start < offset; t = t.later {
+		states = append(states, p.lookUp(t.producer).state())
+	}
+	return states
+}
 
 // Unstable returns the first offset of the oldest transaction without a committed marker, or math.MaxInt64 if there is
 // none. Markers below highWatermark are committed.
@@ -116,7 +125,7 @@ func (p *Producers) OpenTransactions() int { return p.open.count }
 func (p *Producers) Unstable(highWatermark wire.Offset) wire.Offset {
 	first := p.ended.uncommitted(highWatermark)
 	if oldest := p.open.first; oldest != nil {
-		first = min(first, oldest.currentTxnStart)
+		first = min(first, oldest.start)
 	}
 	return first
 }
@@ -128,51 +137,53 @@ func LastStable(logStart, highWatermark, unstable wire.Offset) wire.Offset {
 	return max(logStart, min(highWatermark, unstable))
 }
 
-// openTransactions is a list of the producers with an open transaction, ordered by the first offset of the transaction.
+// openTransactions is a list of the open transactions, ordered by their first offsets.
 type openTransactions struct {
-	first, last *producer
+	first, last *openTransaction
 	count       int
 }
 
-// add appends a producer whose transaction begins at the end of the log.
-func (o *openTransactions) add(p *producer) {
-	if o.last == nil {
-		o.first = p
-	} else {
-		o.last.later = p
-	}
-	p.earlier, o.last = o.last, p
-	o.count++
+type openTransaction struct {
+	producer       wire.ProducerID
+	start          wire.Offset
+	earlier, later *openTransaction
 }
 
-func (o *openTransactions) remove(p *producer) {
-	if p.earlier == nil {
-		o.first = p.later
+// add appends a transaction that begins at the end of the log.
+func (o *openTransactions) add(producer wire.ProducerID, start wire.Offset) *openTransaction {
+	t := &openTransaction{producer: producer, start: start, earlier: o.last}
+	if o.last == nil {
+		o.first = t
 	} else {
-		p.earlier.later = p.later
+		o.last.later = t
 	}
-	if p.later == nil {
-		o.last = p.earlier
+	o.last = t
+	o.count++
+	return t
+}
+
+func (o *openTransactions) remove(t *openTransaction) {
+	if t.earlier == nil {
+		o.first = t.later
 	} else {
-		p.later.earlier = p.earlier
+		t.earlier.later = t.later
 	}
-	p.earlier, p.later = nil, nil
+	if t.later == nil {
+		o.last = t.earlier
+	} else {
+		t.later.earlier = t.earlier
+	}
+	t.earlier, t.later = nil, nil // a frozen producer may still point to t
 	o.count--
 }
 
-// load replaces the list by the open transactions of all producers.
-func (o *openTransactions) load(producers map[wire.ProducerID]*producer) {
-	*o = openTransactions{}
-	var open []*producer
-	for _, p := range producers {
-		p.earlier, p.later = nil, nil
-		if p.currentTxnStart != wire.NoOffset {
-			open = append(open, p)
-		}
-	}
+// loadOpen replaces the list of open transactions by those of all producers.
+func (p *Producers) loadOpen() {
+	p.open = openTransactions{}
+	open := slices.DeleteFunc(p.root.appendAll(nil), func(known *producer) bool { return known.currentTxnStart == wire.NoOffset })
 	slices.SortFunc(open, func(a, b *producer) int { return cmp.Compare(a.currentTxnStart, b.currentTxnStart) })
-	for _, p := range open {
-		o.add(p)
+	for _, known := range open {
+		p.touch(known.id, known.lastSeen).transaction = p.open.add(known.id, known.currentTxnStart)
 	}
 }
 
@@ -187,18 +198,15 @@ type endedTransaction struct{ first, marker wire.Offset }
 
 func (e *endedTransactions) add(first, marker wire.Offset) {
 	list := *e
-	for len(list) > 0 && list[len(list)-1].first >= first {
-		list = list[:len(list)-1]
-	}
-	*e = append(list, endedTransaction{first, marker})
+	earlier := sort.Search(len(list), func(i int) bool { return list[i].first >= first })
+	*e = append(list[:earlier], endedTransaction{first, marker})
 }
 
 // uncommitted removes the transactions whose markers are below the high watermark, and returns the first offset of the
 // oldest remaining transaction, or math.MaxInt64 if none remains.
 func (e *endedTransactions) uncommitted(highWatermark wire.Offset) wire.Offset {
-	for len(*e) > 0 && (*e)[0].marker < highWatermark {
-		*e = (*e)[1:]
-	}
+	list := *e
+	*e = list[sort.Search(len(list), func(i int) bool { return list[i].marker >= highWatermark }):]
 	if len(*e) == 0 {
 		return math.MaxInt64
 	}
