@@ -33,6 +33,7 @@
 //	               records that the console shows; events.go: failures, elections and rebalances; figures.go: the
 //	               values of metrics; actors.go: the actors of each broker; trend.go: the last hour of a topic or group
 //	listeners      backend.go: what a broker does for the clients of all protocols; hosts.go: addresses of clients;
+//	               patience.go: a time limit that progress renews;
 //	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
 //	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file
 //	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet;

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 const (
@@ -143,6 +145,9 @@ func (r *retrying) retry(ctx context.Context, attempt func() error) error {
 		if err == nil || errors.Is(err, ErrBusy) {
 			r.answered.Store(true)
 		}
+		if err == nil {
+			wire.NoteProgress(ctx)
+		}
 		switch {
 		case err == nil || Permanent(err) || ctx.Err() != nil:
 			return err
@@ -190,8 +195,9 @@ func (w *watchdog) during(call func() error) error {
 	return call()
 }
 
-// noteProgress gives the call that has this context its full time again.
+// noteProgress gives the call that has this context its full time again, and also the work that the call belongs to.
 func noteProgress(ctx context.Context) {
+	wire.NoteProgress(ctx)
 	if dog, ok := ctx.Value(watchdogKey{}).(*watchdog); ok {
 		if timer := dog.timer.Load(); timer != nil {
 			timer.Reset(dog.limit)

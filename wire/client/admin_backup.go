@@ -68,13 +68,13 @@ func (cl *Client) BackupStatus(ctx context.Context) (*BackupStatus, error) {
 // askAboutBackups sends a request with askOneAtATime, since each copy of the request would use the store. It does not retry
 // while another backup runs.
 func (cl *Client) askAboutBackups(ctx context.Context, kind wire.Kind, req, reply wire.Message) (repeated bool, err error) {
-	return cl.askOneAtATime(ctx, func(ctx context.Context, addr string) error {
-		_, err := cl.askAddrs(ctx, []string{addr}, kind, req, reply)
+	return cl.askOneAtATime(ctx, func(limited context.Context, addr string) error {
+		_, err := cl.askAddrs(answerContext(ctx, limited, kind), []string{addr}, kind, req, reply)
 		switch code := wire.Code(err); {
 		case code == wire.ConcurrentTransactions && kind == wire.KindCreateBackup:
 			return ErrBackupRuns
 		case code == wire.InvalidRequest: // a wrong argument, or an unknown kind
-			_, probe := cl.askAddrs(ctx, []string{addr}, wire.KindBackupStatus, &wire.Empty{}, new(BackupStatus))
+			_, probe := cl.askAddrs(limited, []string{addr}, wire.KindBackupStatus, &wire.Empty{}, new(BackupStatus))
 			if wire.Code(probe) == wire.InvalidRequest {
 				return errNoBackups
 			}

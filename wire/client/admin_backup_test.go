@@ -183,3 +183,42 @@ func TestBrokerWithoutBackupsIsToldFromWrongArgument(t *testing.T) {
 		}
 	})
 }
+
+// slowStore needs ten seconds for each of a number of requests before it lists the backups. Then it may hang.
+type slowStore struct {
+	*nativetest.Broker
+	requests int
+	hangs    bool
+}
+
+func (b slowStore) ListBackups(ctx context.Context) (wire.BackupList, error) {
+	for range b.requests {
+		time.Sleep(10 * time.Second)
+		wire.NoteProgress(ctx)
+	}
+	if b.hangs {
+		<-ctx.Done()
+	}
+	if ctx.Err() != nil {
+		return wire.BackupList{}, wire.RequestTimedOut
+	}
+	return b.Broker.ListBackups(ctx)
+}
+
+func TestRequestAboutBackupsFailsOnlyAfterTimeWithoutProgress(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		inNetwork(t, func(t *testing.T, n *network, b *nativetest.Broker) {
+			n.replace("b1:9092", slowStore{b, 12, hangs})
+			c := n.client()
+			defer func() { _ = c.Close() }()
+			began, want := time.Now(), 2*time.Minute
+			if hangs {
+				want += 30 * time.Second
+			}
+			_, err := c.ListBackups(t.Context())
+			if took := time.Since(began).Truncate(time.Second); took != want || (err != nil) != hangs {
+				t.Errorf("the store hangs at the end: %v: ListBackups = %v after %v, want an answer after %v", hangs, err, took, want)
+			}
+		})
+	}
+}

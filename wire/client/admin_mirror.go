@@ -57,10 +57,10 @@ func (cl *Client) ChangeMirror(ctx context.Context, change MirrorChange) error {
 
 // askAboutMirrors sends a request with askOneAtATime, since each copy of the request would ask the source or all brokers.
 func (cl *Client) askAboutMirrors(ctx context.Context, kind wire.Kind, req, reply wire.Message) (repeated bool, err error) {
-	return cl.askOneAtATime(ctx, func(ctx context.Context, addr string) error {
-		_, err := cl.askAddrs(ctx, []string{addr}, kind, req, reply)
+	return cl.askOneAtATime(ctx, func(limited context.Context, addr string) error {
+		_, err := cl.askAddrs(answerContext(ctx, limited, kind), []string{addr}, kind, req, reply)
 		if wire.Code(err) == wire.InvalidRequest { // a wrong argument, or an unknown kind
-			_, probe := cl.askAddrs(ctx, []string{addr}, wire.KindDescribeMirrors, &MirrorQuery{}, new(wire.MirrorList))
+			_, probe := cl.askAddrs(limited, []string{addr}, wire.KindDescribeMirrors, &MirrorQuery{}, new(wire.MirrorList))
 			if wire.Code(probe) == wire.InvalidRequest {
 				return errNoMirrors
 			}

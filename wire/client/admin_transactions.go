@@ -192,6 +192,10 @@ func (cl *Client) openAt(ctx context.Context, partitions []PartitionName) ([]Ope
 			if leaderless(err) || errors.Is(err, wire.UnknownTopicOrPartition) || errors.Is(err, wire.TopicAuthorizationFailed) {
 				return nil
 			}
+			if err != nil {
+				return err
+			}
+			wire.NoteProgress(ctx)
 			for _, p := range producers {
 				if p.CurrentTxnStart >= 0 {
 					found[i] = append(found[i], OpenTransaction{
@@ -200,7 +204,7 @@ func (cl *Client) openAt(ctx context.Context, partitions []PartitionName) ([]Ope
 					})
 				}
 			}
-			return err
+			return nil
 		})
 	}
 	err := asks.Wait()
@@ -241,6 +245,9 @@ func (cl *Client) DescribeTransactions(ctx context.Context, listed []ListedTrans
 			described[i], err = cl.DescribeTransaction(ctx, string(listed[i].ID))
 			if errors.Is(err, ErrUnknownTransactionalID) {
 				described[i], err = &TransactionDescription{ID: listed[i].ID}, nil
+			}
+			if err == nil {
+				wire.NoteProgress(ctx)
 			}
 			return err
 		})

@@ -138,6 +138,15 @@ func (cl *Client) askOneAtATime(ctx context.Context, ask func(ctx context.Contex
 	return repeated, err
 }
 
+// answerContext returns the context in which the client waits for an answer: the one that RequestTimeout limits, or that of the caller if
+// the broker judges the request by its progress.
+func answerContext(caller, limited context.Context, kind wire.Kind) context.Context {
+	if kind.TakesLong() {
+		return caller
+	}
+	return limited
+}
+
 // anyConn returns a connection to the first broker that can be reached.
 func (cl *Client) anyConn(ctx context.Context) (*conn, error) {
 	var last error

@@ -26,7 +26,8 @@ type Config struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialTimeout limits the time to connect and to exchange greetings. Default: 5 s.
 	DialTimeout time.Duration
-	// RequestTimeout limits one attempt at a request. Default: 30 s.
+	// RequestTimeout limits one attempt at a request. Default: 30 s. It does not limit the wait while a broker reads the store of
+	// backups, or the source of a mirror. The broker fails such a request after 30 s without progress.
 	RequestTimeout time.Duration
 	// PingInterval is how long a connection may receive nothing before the client sends a ping. After DeadAfter without
 	// data the client closes the connection. Defaults: 1 s and 3 s.

@@ -75,7 +75,11 @@ func (c *conn) task(f wire.Frame, admitted int, run func(context.Context) wire.M
 	c.tasks.Go(func() {
 		defer func() { <-c.slots.calls }()
 		defer work.Give()
-		ctx, cancel := context.WithTimeout(c.ctx, c.s.cfg.CallTimeout)
+		limit := context.WithTimeout
+		if kind.TakesLong() {
+			limit = wire.WithPatience
+		}
+		ctx, cancel := limit(c.ctx, c.s.cfg.CallTimeout)
 		defer cancel()
 		m := run(ctx)
 		answerKind := kind

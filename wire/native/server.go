@@ -45,7 +45,7 @@ type Config struct {
 	GreetingTimeout time.Duration // time from the start of a connection to its greeting
 	IdleTimeout     time.Duration // the connection is closed after this time without a request; pings count as requests
 	WriteTimeout    time.Duration // longest time for one write; then the connection is closed
-	CallTimeout     time.Duration // time for one call; see MaxCalls
+	CallTimeout     time.Duration // time for one call, or between two steps of one that takes long; see MaxCalls
 	MaxFetchWait    time.Duration // longest time that a fetch waits for records
 }
 
