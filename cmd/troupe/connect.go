@@ -82,7 +82,7 @@ func connectWith(ctx context.Context, bootstrap string, cfg client.Config) (*cli
 }
 
 // forEach calls a function for each element of list, and continues after errors. It returns all errors joined. If ctx ends, forEach stops,
-// and returns an error if elements are left.
+// and returns an error if elements are left. Each success counts as progress.
 func forEach[T any](ctx context.Context, list []T, do func(T) error) error {
 	var failed []error
 	for i, one := range list {
@@ -93,6 +93,8 @@ func forEach[T any](ctx context.Context, list []T, do func(T) error) error {
 		}
 		if err != nil {
 			failed = append(failed, err)
+		} else {
+			wire.NoteProgress(ctx)
 		}
 		if over {
 			break

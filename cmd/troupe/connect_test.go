@@ -3,8 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/client"
 )
 
 func TestForEachReportsInterruptWhenElementsAreLeft(t *testing.T) {
@@ -53,4 +59,23 @@ func TestConnectErrorNamesRightPort(t *testing.T) {
 			t.Errorf("--bootstrap %s: exit code = %d, stderr = %q, want %d and %q", c.bootstrap, got.code, got.err, c.code, c.want)
 		}
 	}
+}
+
+func TestCommandForManyNamesGoesOnWhileItMakesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := wire.WithPatience(t.Context(), adminTimeout) // as in withClient
+		defer cancel()
+		request := func() error {
+			time.Sleep(adminTimeout / 2)
+			return ctx.Err()
+		}
+		names := slices.Repeat([]string{"g"}, 3*maxRequests)
+		if err := forEach(ctx, names, func(string) error { return request() }); err != nil {
+			t.Errorf("requests in a row = %v, want no error", err)
+		}
+		describe := func(context.Context, *client.Client, string) (*groupJSON, error) { return new(groupJSON), request() }
+		if groups, err := describeGroups(ctx, nil, consumerGroups, names, describe); len(groups) != len(names) {
+			t.Errorf("described groups = %d, %v; want %d", len(groups), err, len(names))
+		}
+	})
 }

@@ -87,6 +87,7 @@ func describeGroups[T any](ctx context.Context, c *client.Client, of groupKind, 
 				failures[i] = explain(err, of.hint(err, name))
 			default:
 				found[i] = group
+				wire.NoteProgress(ctx)
 			}
 			return nil
 		})

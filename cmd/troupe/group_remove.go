@@ -96,7 +96,7 @@ func membersToRemove(ctx context.Context, c *client.Client, group string, instan
 }
 
 func removeMembers(cmd *cobra.Command, c *client.Client, group string, found []*client.GroupMember) error {
-	ctx, cancel := context.WithTimeout(cmd.Context(), adminTimeout)
+	ctx, cancel := wire.WithPatience(cmd.Context(), adminTimeout)
 	defer cancel()
 	return forEach(ctx, found, func(m *client.GroupMember) error {
 		if err := c.RemoveMember(ctx, group, string(m.Member), m.Instance); err != nil {

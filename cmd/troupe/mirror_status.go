@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -36,7 +35,8 @@ The exit code is 1 if a partition has stopped, or a mirror has a problem. --json
 	}
 	jsonFlag(cmd, &asJSON)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return withClient(cmd.Context(), *bootstrap, func(ctx context.Context, c *client.Client) error {
+		ctx := cmd.Context() // without a limit, since the broker needs time for each group of the source
+		return withConnection(ctx, *bootstrap, func(c *client.Client) error {
 			mirrors, err := c.DescribeMirrors(ctx, client.MirrorQuery{Name: firstOf(args), Groups: true})
 			switch {
 			case err != nil:

@@ -68,10 +68,11 @@ brokers, and elect the leaders of their partitions.`,
 	return cmd
 }
 
-// withClient calls exchange with a connected client, and with a context that ends after adminTimeout.
+// withClient calls exchange with a connected client, and with a context that ends after adminTimeout without progress. A command that
+// sends a request for each of many groups, topics or users calls wire.NoteProgress after each success.
 func withClient(ctx context.Context, bootstrap string, exchange func(context.Context, *client.Client) error) error {
 	return withConnection(ctx, bootstrap, func(c *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+		ctx, cancel := wire.WithPatience(ctx, adminTimeout)
 		defer cancel()
 		return exchange(ctx, c)
 	})
