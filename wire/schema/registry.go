@@ -21,8 +21,6 @@ import (
 const (
 	defaultTimeout = 5 * time.Second
 	maxAnswerBytes = 4 * MaxBytes // leaves room for the escapes of JSON
-	// A schema with many references may take this many times as long as one request.
-	timeoutsPerSchema = 4
 )
 
 // registeredName is the file name of a schema from a registry, which names only references.
@@ -147,8 +145,6 @@ func (r *Registry) ByID(ctx context.Context, id ID) (*Schema, error) {
 // of a message, or empty for the first message.
 func (r *Registry) BySubject(ctx context.Context, subject, message string) (s *Schema, _ ID, err error) {
 	defer guard(&err)
-	ctx, cancel := context.WithTimeout(ctx, timeoutsPerSchema*r.timeout)
-	defer cancel()
 	latest, err := r.client.SchemaByVersion(ctx, subject, -1)
 	if err != nil {
 		return nil, ID{}, fmt.Errorf("subject %q: %w", subject, r.explain(err))
@@ -205,8 +201,7 @@ func (r *Registry) hasChanged(id ID, oldKind string, oldFiles []File) bool {
 
 // fetch returns the type and the texts for an id. Several callers may wait for it, so it has a context of its own.
 func (r *Registry) fetch(id ID) (kind string, files []File, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeoutsPerSchema*r.timeout)
-	defer cancel()
+	ctx := context.Background() // each request has its timeout, and maxReferences limits their number
 	var found sr.SubjectSchema
 	if id.Number == 0 && id.GUID != "" {
 		found, err = r.client.SchemaByGUID(ctx, id.GUID)

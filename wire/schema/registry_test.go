@@ -332,3 +332,29 @@ func TestRechecksThatHangCostOneShortWait(t *testing.T) {
 		}
 	})
 }
+
+func TestSchemaWithManyReferencesIsReadFromSlowRegistry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var references []string
+		for i := range 10 {
+			references = append(references, fmt.Sprintf(`{"name":"r%d","subject":"r%[1]d","version":1}`, i))
+		}
+		r := connect(t, RegistryConfig{Transport: handlerTransport{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(defaultTimeout - time.Second)
+			switch name, isReference := strings.CutSuffix(strings.TrimPrefix(r.URL.Path, "/subjects/"), "/versions/1"); {
+			case r.Context().Err() != nil:
+				w.WriteHeader(http.StatusGatewayTimeout)
+			case isReference:
+				fmt.Fprintf(w, `{"schema":%q}`, `{"type":"fixed","size":1,"name":"`+name+`"}`)
+			default:
+				fmt.Fprintf(w, `{"id":1,"schema":%q,"references":[%s]}`, recordOf(`"r9"`), strings.Join(references, ","))
+			}
+		})}})
+		if _, err := r.ByID(t.Context(), ID{Number: 1}); err != nil {
+			t.Errorf("schema by id = %v, want no error", err)
+		}
+		if _, _, err := r.BySubject(t.Context(), "s", ""); err != nil {
+			t.Errorf("schema by subject = %v, want no error", err)
+		}
+	})
+}
