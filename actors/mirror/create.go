@@ -13,7 +13,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// planPatience is how long the creation of a mirror waits for the source.
+// planPatience is how long the creation of a mirror waits for the next answer of the source.
 const planPatience = 20 * time.Second
 
 // Create creates a mirror with its first topics, and returns what it copies.
@@ -68,7 +68,7 @@ func (p *planner) note(format string, args ...any) {
 
 // plan also sets the source's cluster id in the command.
 func (p *planner) plan(ctx context.Context, source Source, command *metadata.CreateMirror) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, planPatience)
+	ctx, cancel := wire.WithPatience(ctx, planPatience)
 	defer cancel()
 	if p.survey, err = source.Survey(ctx, (&mirror.Mirror{MirrorConfig: command.Config}).Selects, true); err != nil {
 		return err

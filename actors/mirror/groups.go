@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// sourcePatience is how long a consumer or an operator waits for the offsets at the source.
+	// sourcePatience is how long a consumer waits for its offsets at the source, and an operator for the next answer of the source.
 	sourcePatience = 5 * time.Second
 	// parallelGroups is the number of coordinators that are asked at the same time.
 	parallelGroups = 32
@@ -59,6 +59,8 @@ func (ms *Mirrors) copyOffsets(ctx context.Context, m *mirror.Mirror, request wi
 				reply, err := ms.Groups.AskAnywhere(ctx, &q)
 				if err != nil {
 					reply = &wire.MirroredGroup{Pending: int32(len(q.Offsets)), Problem: mirror.Text(err)}
+				} else {
+					wire.NoteProgress(ctx)
 				}
 				part := reply.(*wire.MirroredGroup)
 				sum.Copied, sum.Pending, sum.Moved = sum.Copied+part.Copied, sum.Pending+part.Pending, sum.Moved+part.Moved
@@ -102,7 +104,7 @@ func awaited(image *metadata.Local, o *wire.FetchedOffset, now time.Time) *mirro
 
 // compareGroups compares the offsets that the source has now with those here.
 func (ms *Mirrors) compareGroups(ctx context.Context, m *mirror.Mirror) (compared []wire.MirroredGroup, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
+	ctx, cancel := wire.WithPatience(ctx, sourcePatience)
 	defer cancel()
 	source, err := ms.reach(ctx, m)
 	if err != nil {

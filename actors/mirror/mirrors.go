@@ -164,7 +164,7 @@ func (ms *Mirrors) SourceEnd(ctx context.Context, tp wire.TopicPartition) (wire.
 
 // surveyNow asks the source for topics while an operator waits.
 func (ms *Mirrors) surveyNow(ctx context.Context, m *mirror.Mirror, selects func(string) bool) (*mirror.Survey, error) {
-	ctx, cancel := context.WithTimeout(ctx, sourcePatience)
+	ctx, cancel := wire.WithPatience(ctx, sourcePatience)
 	defer cancel()
 	source, err := ms.source(m.ID)
 	if err != nil {

@@ -109,7 +109,7 @@ func (s *steward) topics() []mirror.Local {
 
 // step does what is due. It returns true if a round or a promotion waits.
 func (s *steward) step(ctx context.Context) (busy bool) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := wire.WithPatience(ctx, requestTimeout)
 	defer cancel()
 	topics, now := s.topics(), s.Sys.Now()
 	due := !now.Before(s.nextLook)

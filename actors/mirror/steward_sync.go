@@ -47,6 +47,9 @@ func (ms *Mirrors) syncTopics(ctx context.Context, m *mirror.Mirror, s *mirror.S
 	}
 	for _, command := range commands {
 		errs, err := controller.AskFor[[]error](ctx, ms.Controller, command)
+		if err == nil {
+			wire.NoteProgress(ctx)
+		}
 		note(command.Topics[0].Name, err)
 		for i := range min(len(errs), len(command.Topics)) {
 			note(command.Topics[i].Name, errs[i])
@@ -79,7 +82,7 @@ func (ms *Mirrors) copyLastAccess(ctx context.Context, m *mirror.Mirror) error {
 	if err != nil {
 		return err
 	}
-	reading, cancel := context.WithTimeout(ctx, sourcePatience)
+	reading, cancel := wire.WithPatience(ctx, sourcePatience)
 	defer cancel()
 	command, err := readAccess(reading, source, m)
 	if err != nil {

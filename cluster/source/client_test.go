@@ -3,8 +3,10 @@ package source_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -162,4 +164,30 @@ func TestLargestBatchOfKafkaIsRead(t *testing.T) {
 		a.Topics[0].Partitions[0].RecordBatches = make([]byte, 100<<20)
 	})
 	expect(t, "MiB of the batch", len(fetch(t, c, at(0, 2))[0].Batches)>>20, "100")
+}
+
+// distantConn delays each request by a second.
+type distantConn struct{ net.Conn }
+
+func (c distantConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Second)
+	return c.Conn.Write(b)
+}
+
+func TestEachAnswerOfSourceCountsAsProgress(t *testing.T) {
+	listener := listen(t) // only for its address
+	synctest.Test(t, func(t *testing.T) {
+		m := &mock{t: t, listener: listener, versions: kversion.V2_8_0()} // needs two requests for each group
+		c := open(t, wire.MirrorLogin{}, listener.Addr().String())
+		c.Dial = func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go m.serve(far)
+			return distantConn{near}, nil
+		}
+		ctx, cancel := wire.WithPatience(t.Context(), 5*time.Second)
+		defer cancel()
+		for _, g := range c.Offsets(ctx, []wire.GroupID{"a", "b", "c", "d", "e"}, false) {
+			expectError(t, "offsets of group "+string(g.ID), g.Err, nil)
+		}
+	})
 }

@@ -38,7 +38,7 @@ type dialedKey struct{}
 
 var errClosed = errors.New("the client for the source is closed")
 
-// ask sends a request to an address, and returns the answer of type A. It does not retry.
+// ask sends a request to an address, and returns the answer of type A. It does not retry. Each answer counts as progress.
 func ask[A kmsg.Response](ctx context.Context, c *Client, address string, q kmsg.Request) (none A, _ error) {
 	e := endpoint{address, q.Key() == kmsg.Fetch.Int16()}
 	client, err := c.connect(e)
@@ -54,6 +54,7 @@ func ask[A kmsg.Response](ctx context.Context, c *Client, address string, q kmsg
 	if err != nil {
 		return none, c.explain(address, err)
 	}
+	wire.NoteProgress(ctx)
 	return answer.(A), nil
 }
 
