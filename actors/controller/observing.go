@@ -90,7 +90,8 @@ func (c *controller) chooseSource() (wire.BrokerID, bool) {
 func (c *controller) onFetched(ctx actor.Context, msg *wire.MetadataFetched) {
 	o := &c.observing
 	if !o.asking || msg.ID != o.id || msg.Sender != o.asked {
-		return // late reply to an earlier fetch
+		c.onLateReply(ctx, msg)
+		return
 	}
 	o.asking, o.deadline, o.leader = false, time.Time{}, msg.Controller
 	if o.leader == c.cfg.self {
@@ -109,6 +110,17 @@ func (c *controller) onFetched(ctx actor.Context, msg *wire.MetadataFetched) {
 	}
 	c.informOfController(ctx)
 	c.observe(ctx)
+}
+
+// onLateReply applies the entries or the snapshot of a reply to an earlier fetch. They are committed, so they stay valid. Otherwise a
+// snapshot that needs longer than observeTimeout would never arrive.
+func (c *controller) onLateReply(ctx actor.Context, msg *wire.MetadataFetched) {
+	if msg.Err != nil || msg.ID > c.observing.id { // a higher id is that of an earlier controller actor
+		return
+	}
+	if err := c.applyFetched(ctx, msg); err != nil {
+		c.logger.Warn("cannot apply a late reply with metadata", "peer", msg.Sender, "err", err)
+	}
 }
 
 // applyFetched applies the entries or the snapshot of a reply to the image. If this broker leads by now, applyFetched
