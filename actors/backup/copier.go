@@ -56,6 +56,7 @@ func (c *copier) cut(_ context.Context, q *wire.CutPartitions) *wire.CutEnds {
 		}
 		c.cuts[q.Cut] = local
 	}
+	local.expiry.Reset(abandonedAfter)
 	reply := &wire.CutEnds{Ends: make([]wire.CutEnd, len(q.Partitions))}
 	for i := range q.Partitions {
 		var hold *replica.Held

@@ -33,7 +33,7 @@ type maker struct {
 // patience is how long a backup tries again without any progress. It outlasts a minute in which S3 scales up.
 const patience = 80 * time.Second
 
-func (m *maker) run(ctx context.Context) (wire.Backup, error) {
+func (m *maker) run(ctx context.Context) (_ wire.Backup, err error) {
 	a, err := m.openPatiently("", patience)
 	if err != nil {
 		return wire.Backup{}, err
@@ -46,7 +46,7 @@ func (m *maker) run(ctx context.Context) (wire.Backup, error) {
 	if m.draft, m.logs, err = a.Begin(ctx, image.ClusterID(), base); err != nil {
 		return wire.Backup{}, err
 	}
-	defer m.end(ctx)
+	defer func() { m.end(ctx, err) }()
 	if state := image.Backups(); m.draft.First && state.ExpectedAt(m.url) {
 		return wire.Backup{}, fmt.Errorf("broker %d finds %s at %s: check that the store is mounted, "+
 			"and is the same for all brokers; if they are gone for good, run \"troupe backup create --full\" now", m.Sys.Self, metadata.NoEarlierBackups, m.url)
@@ -70,11 +70,17 @@ func (m *maker) run(ctx context.Context) (wire.Backup, error) {
 	}
 }
 
-// end ends the draft, also if ctx has ended, but does not let a store delay the broker's stop for long.
-func (m *maker) end(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), retryPause)
+// end ends the draft, also if ctx has ended. It waits for a slow store, since sweeps would otherwise wait for an hour after each backup.
+// But it does not let a store delay the broker's stop, or the news of a failure, for long.
+func (m *maker) end(ctx context.Context, failure error) {
+	ending, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	if err := m.draft.End(ctx); err != nil {
+	hurry := func() { time.AfterFunc(retryPause, cancel) }
+	defer context.AfterFunc(ctx, hurry)()
+	if failure != nil {
+		hurry()
+	}
+	if err := m.draft.End(ending); err != nil {
 		m.Sys.Logger.Warn("cannot mark the backup as ended in the store; unused objects stay for an hour", "backup", m.draft.ID, "err", err)
 	}
 }

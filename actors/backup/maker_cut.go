@@ -26,7 +26,8 @@ type cut struct {
 
 	uploaded map[wire.TopicPartition]*uploaded // the tiers that are in the store of the backup
 
-	schemasCaughtUp bool // see archive.Manifest
+	schemasCaughtUp bool      // see archive.Manifest
+	reminded        time.Time // when keepAlive has last written to the brokers
 }
 
 type partitionEnd struct {
@@ -164,6 +165,22 @@ func (c *cut) readEnds(ctx context.Context, partitions map[wire.BrokerID][]wire.
 		}
 		return nil
 	})
+}
+
+// keepAlive tells the store and the brokers that the backup goes on. A step calls it between its requests if their number grows with the
+// partitions.
+func (c *cut) keepAlive(ctx context.Context) error {
+	if now := c.Sys.Now(); now.Sub(c.reminded) >= abandonedAfter/4 {
+		c.reminded = now
+		_ = forEach(c.ends, func(broker wire.BrokerID, _ []partitionEnd) error { // the copy notices a broker that has dropped the cut
+			_, err := ask(ctx, c.Backups, broker, wire.KindCutPartitions, &wire.CutPartitions{Cut: c.id}, c.copier.cut)
+			return err
+		})
+	}
+	if err := c.draft.Renew(ctx); err != nil {
+		return fatalError{err}
+	}
+	return nil
 }
 
 // abandon tells the brokers to release the records of the cut. It does not wait, since a broker that misses the request does so later.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -57,6 +58,9 @@ func (c *cut) findUploaded(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelTiers)
 	for tp, u := range found {
+		if err := c.keepAlive(ctx); err != nil {
+			return cmp.Or(group.Wait(), err)
+		}
 		group.Go(func() (err error) {
 			u.pieces, err = c.draft.TieredPieces(ctx, tp, &u.head, c.logs[tp].Pieces)
 			return tierError(c.image, tp, err)
@@ -97,6 +101,9 @@ func (c *cut) findSavedEpochs(ctx context.Context) error {
 			case saved == head.End && head.LastEpoch != wire.NoEpoch:
 				end.SavedEpoch = head.LastEpoch
 			default:
+				if err := c.keepAlive(ctx); err != nil {
+					return cmp.Or(group.Wait(), err)
+				}
 				group.Go(func() error {
 					m, err := c.Tiers.Reader(tp, &head).Folder.Manifest(ctx, head.Manifest)
 					if err == nil {
