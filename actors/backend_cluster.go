@@ -102,7 +102,9 @@ func (b *Broker) ListActors(ctx context.Context, q *wire.ListActors) *wire.Actor
 func (b *Broker) Events(ctx context.Context) []wire.Event { return b.observer.Events(ctx) }
 
 // ProbeStore makes every broker test the store of tiered topics.
-func (b *Broker) ProbeStore(ctx context.Context) []wire.StoreProbe { return b.observer.ProbeStore(ctx) }
+func (b *Broker) ProbeStore(ctx context.Context) []wire.StoreProbe {
+	return b.observer.ProbeStore(ctx, false)
+}
 
 // GroupProgress describes a group, and explains why it is behind. The result names only resources for which sees returns
 // true.

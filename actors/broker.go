@@ -271,7 +271,7 @@ func (b *Broker) startCopiers(deps Dependencies) (err error) {
 	b.twins = &twin.Guard{Sys: b.sys, Controller: b.client}
 	b.tiers, err = tier.Start(tier.Config{
 		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Twins: b.twins, Static: b.cfg.Static, OpenStore: deps.OpenStore,
-		ProbeAll: b.ProbeStore,
+		ProbeAll: func(ctx context.Context) []wire.StoreProbe { return b.observer.ProbeStore(ctx, true) },
 		Kept:     func(ctx context.Context) (func(string) bool, error) { return b.backups.Kept(ctx) }, // no sweep precedes the first image
 	})
 	if err != nil {

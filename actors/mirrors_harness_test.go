@@ -20,6 +20,8 @@ type clusterSource struct {
 	cluster atomic.Pointer[cluster] // nil while the source does not answer
 	stalled atomic.Bool             // fetches fail
 
+	perGroup atomic.Int64 // time that the offsets of one group take, in nanoseconds
+
 	invalidACL    atomic.Bool // the source has an ACL that Troupe refuses
 	largeMetadata atomic.Bool // offsets have more metadata than a coordinator accepts
 	oldFormat     atomic.Bool // answers begin with a batch of format 1
@@ -129,7 +131,9 @@ func (s *clusterSource) Offsets(ctx context.Context, ids []wire.GroupID, _ bool)
 		g := &groups[i]
 		*g = mirror.Group{ID: id, Err: errSourceDown}
 		var reply wire.GroupReply
-		if b := s.broker(); b != nil {
+		if err := s.answerSlowly(ctx); err != nil {
+			g.Err = err
+		} else if b := s.broker(); b != nil {
 			reply, g.Err = b.Forwarder().AskGroup(ctx, &wire.FetchOffsets{Group: id, MemberEpoch: -1, All: true})
 		}
 		if g.Err == nil {

@@ -18,7 +18,7 @@ func explainSamples() map[string]Message {
 		"tiered append time": &AppendTime{Leader: NoHint, Tier: tier},
 		"tiered browse":      &BrowsedPartition{Tier: tier},
 		"tiered topic":       &TopicReport{Tier: &TierTotals{RemoteBytes: 1 << 40, Lag: time.Minute, Stalled: 2}},
-		"step of a probe":    &ProbeStore{Test: 1 << 63, Step: ProbeList},
+		"step of a probe":    &ProbeStore{Test: 1 << 63, Step: ProbeList, Patient: true},
 		"diagnosis": &Diagnosis{
 			State: StateWarning, Summary: "It is behind.", More: 2,
 			Findings: []Finding{{Chain: []string{"Records wait.", "The client hangs."}, Advice: "Restart it.", Command: "troupe group describe billing", Topic: "orders", Partition: 3}},

@@ -18,6 +18,9 @@ func (t *TierTotals) fields(c *codec) {
 func (m *ProbeStore) fields(c *codec) {
 	unsigned(c, &m.Test)
 	text(c, &m.Step)
+	if c.more() {
+		c.bool(&m.Patient)
+	}
 }
 
 func (m *StoreProbe) fields(c *codec) {

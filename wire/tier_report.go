@@ -73,6 +73,8 @@ type TierTraffic struct {
 type ProbeStore struct {
 	Test uint64 // random number in the keys of this test's objects
 	Step ProbeStep
+	// Patient means that no operator waits for the test, so a slow store may take as long as for any other request.
+	Patient bool
 }
 
 // ProbeStep is a step of the test of a store. All brokers end a step before the next one begins.

@@ -26,7 +26,7 @@ type search struct {
 	problem atomic.Pointer[error]
 }
 
-// searchPatience is how long the elections after a recovery wait for the first answer of the store.
+// searchPatience is how long the elections after a recovery wait for a store that does not answer.
 const searchPatience = 10 * time.Second
 
 // Searching reports whether elections should wait, because the store may have later records than the disks.
@@ -49,7 +49,7 @@ func (t *Tiers) searchDetached() {
 
 // attachAll attaches the detached tiers of all topics. It returns whether no further attempt is needed.
 func (t *Tiers) attachAll() (complete bool, err error) {
-	ctx, cancel := context.WithTimeout(t.ctx, searchPatience)
+	ctx, cancel := wire.WithPatience(t.ctx, searchPatience)
 	defer cancel()
 	marked, markErr := t.marked(ctx)
 	names, err := t.store.Folders(ctx, remote.Root(t.Sys.Image.Load().ClusterID()))

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// probeTime limits each step of a test of the store.
+	// probeTime limits each step of a test for which an operator waits.
 	probeTime = 4 * time.Second
 	// probeLife is the age at which a test deletes the object of another, interrupted test.
 	probeLife = 10 * time.Minute
@@ -35,7 +35,7 @@ func (t *Tiers) Probe(ctx context.Context, q *wire.ProbeStore) *wire.StoreProbe 
 	if t.url == "" {
 		return result
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, probeTime, fmt.Errorf("no success within %v", probeTime))
+	ctx, cancel := t.limitStep(ctx, q)
 	defer cancel()
 	p := probe{store: t.store, folder: remote.Root(t.Sys.Image.Load().ClusterID()) + "probes/"}
 	p.prefix = fmt.Sprintf("%s%016x-", p.folder, q.Test)
@@ -57,6 +57,19 @@ func (t *Tiers) Probe(ctx context.Context, q *wire.ProbeStore) *wire.StoreProbe 
 		result.Failed, result.Problem = q.Step, err.Error()
 	}
 	return result
+}
+
+// limitStep returns the context of a step. A patient step leaves it to the store to end a request that stalls.
+func (t *Tiers) limitStep(ctx context.Context, q *wire.ProbeStore) (context.Context, context.CancelFunc) {
+	if !q.Patient {
+		return context.WithTimeoutCause(ctx, probeTime, fmt.Errorf("no success within %v", probeTime))
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(t.ctx, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // get reads a part of the object, as downloads do.

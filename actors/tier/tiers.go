@@ -71,7 +71,7 @@ type Config struct {
 	Static     map[string]string // the broker's own configuration
 	// OpenStore opens a store; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
-	// ProbeAll makes all brokers test their stores.
+	// ProbeAll makes all brokers test their stores, with the patience of an upload.
 	ProbeAll func(context.Context) []wire.StoreProbe
 	// Kept returns which keys of the store the complete backups need. The sweeper calls it after it has seen an image
 	// without a running backup. If Kept is nil, they need none.
