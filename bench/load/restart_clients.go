@@ -103,7 +103,7 @@ func (c *restartClients) openLoop(ctx context.Context, p *retryingProducer, begu
 	for n := p.index; ; n += len(c.producers) {
 		due := begun.Add(time.Duration(n) * time.Second / time.Duration(rate))
 		if testbed.Sleep(ctx, time.Until(due)) != nil && time.Now().Before(due) {
-			return nil //nolint:nilerr // the run has ended
+			return nil // the run has ended
 		}
 		if err := c.deliver(ctx, p); err != nil {
 			return err
