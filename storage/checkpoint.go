@@ -27,9 +27,6 @@ const maxCheckpointBytes = 512 << 20
 
 var errCheckpoint = errors.New("malformed checkpoint")
 
-// offsetCheckpoint is the content of a checkpoint file with offsets.
-type offsetCheckpoint map[partitionName]wire.Offset
-
 // checkpointLines checks the file's version and its number of entries, and returns the lines of the entries.
 func checkpointLines(content []byte) ([]string, error) {
 	text := strings.TrimSuffix(string(content), "\n")
@@ -50,59 +47,6 @@ func checkpointLines(content []byte) ([]string, error) {
 		return nil, fmt.Errorf("%w: %d entries, want %d", errCheckpoint, len(entries), n)
 	}
 	return entries, nil
-}
-
-func parseOffsetCheckpoint(content []byte) (offsetCheckpoint, error) {
-	entries, err := checkpointLines(content)
-	if err != nil {
-		return nil, err
-	}
-	c := make(offsetCheckpoint, len(entries))
-	for _, line := range entries {
-		fields := strings.Fields(line)
-		if len(fields) != 3 {
-			return nil, fmt.Errorf("%w: line %.100q", errCheckpoint, line)
-		}
-		partition, err1 := strconv.ParseInt(fields[1], 10, 32)
-		offset, err2 := strconv.ParseInt(fields[2], 10, 64)
-		if err1 != nil || err2 != nil || partition < 0 || offset < 0 {
-			return nil, fmt.Errorf("%w: line %.100q", errCheckpoint, line)
-		}
-		c[partitionName{fields[0], int32(partition)}] = wire.Offset(offset)
-	}
-	return c, nil
-}
-
-func (c offsetCheckpoint) encode() []byte {
-	b := make([]byte, 0, 16+40*len(c))
-	b = append(b, "0\n"...)
-	b = strconv.AppendInt(b, int64(len(c)), 10)
-	b = append(b, '\n')
-	for p, offset := range c {
-		b = append(b, p.topic...)
-		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(p.partition), 10)
-		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(offset), 10)
-		b = append(b, '\n')
-	}
-	return b
-}
-
-// loadOffsetCheckpoint reads a checkpoint file. A missing or malformed file counts as empty: recovery then takes
-// longer, but no data is lost.
-func (d *Dir) loadOffsetCheckpoint(name string) offsetCheckpoint {
-	content, err := disk.ReadFile(d.fsys, filepath.Join(d.path, name), maxCheckpointBytes)
-	if err == nil {
-		var c offsetCheckpoint
-		if c, err = parseOffsetCheckpoint(content); err == nil {
-			return c
-		}
-	}
-	if !disk.IsMissing(err) {
-		d.log.Warn("checkpoint is unreadable and will be rebuilt", "file", name, "err", err)
-	}
-	return offsetCheckpoint{}
 }
 
 // bootCheckpoint lists the logs that were recovered or created since the machine started. These logs have lost no write after their

@@ -31,8 +31,31 @@ func (d *Dir) setRecoveryPoint(l *Log, offset wire.Offset) {
 	defer d.mu.Unlock()
 	if p := d.partitions[l.ref.name()]; p != nil && p.log == l && p.recovery != offset {
 		p.recovery = offset
-		d.due.Or(dueRecovery)
+		d.noteChanged(l)
 	}
+}
+
+// noteChanged makes the next write of the checkpoints save the offsets of a log. Unlike a bit in Dir.due, it costs nothing for the
+// other logs.
+func (d *Dir) noteChanged(l *Log) {
+	if l.changed.Load() || l.changed.Swap(true) {
+		return
+	}
+	d.keeper.mu.Lock()
+	d.keeper.changed = append(d.keeper.changed, l)
+	d.keeper.mu.Unlock()
+}
+
+// takeChanged returns the logs that were passed to noteChanged since the last call. The caller reads their offsets afterwards.
+func (d *Dir) takeChanged() []*Log {
+	d.keeper.mu.Lock()
+	defer d.keeper.mu.Unlock()
+	logs := d.keeper.changed
+	d.keeper.changed = nil
+	for _, l := range logs {
+		l.changed.Store(false)
+	}
+	return logs
 }
 
 // recoveryPoint returns the recovery point of an open log. The checkpoint file has the same value, or will have it
@@ -80,7 +103,7 @@ func (d *Dir) writeLowering(number uint64) error {
 	return d.writeCheckpoints()
 }
 
-// Bits of Dir.due: the checkpoint files whose content has changed.
+// Bits of Dir.due: the checkpoint files that must be replaced.
 const (
 	dueStarts uint32 = 1 << iota
 	dueRecovery
@@ -104,28 +127,12 @@ func (d *Dir) writeCheckpoints() error {
 	}()
 	lowerings := d.lowerings.Load()
 	due := d.due.Swap(0)
-	for _, f := range []struct {
-		bit       uint32
-		name      string
-		offset    func(*partitionState) wire.Offset // nil for the boot checkpoint
-		withZeros bool
-	}{
-		{dueStarts, logStartFile, func(p *partitionState) wire.Offset { return p.start }, false},
-		{dueRecovery, recoveryPointFile, func(p *partitionState) wire.Offset { return p.recovery }, true},
-		{dueWatermarks, highWatermarkFile, func(p *partitionState) wire.Offset { return p.hw }, true},
-		{dueBoots, bootFile, nil, false},
-		{dueCleaned, cleanedFile, func(p *partitionState) wire.Offset { return p.cleaned }, false},
-	} {
-		if due&f.bit == 0 {
-			continue
-		}
-		var content []byte
-		if f.offset == nil {
-			content = d.bootsContent()
-		} else {
-			content = d.offsetsContent(f.offset, f.withZeros)
-		}
-		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, f.name), content, disk.Durably); err != nil {
+	if err := d.writeOffsets(due); err != nil {
+		d.due.Or(due)
+		return err
+	}
+	if due&dueBoots != 0 {
+		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, bootFile), d.bootsContent(), disk.Durably); err != nil {
 			d.due.Or(due)
 			return err
 		}
@@ -137,6 +144,20 @@ func (d *Dir) writeCheckpoints() error {
 		}
 	}
 	d.savedLowerings.Store(lowerings)
+	return nil
+}
+
+// writeOffsets saves the changed offsets, and replaces the files with offsets that are due.
+func (d *Dir) writeOffsets(due uint32) error {
+	changed := d.takeChanged()
+	for _, f := range d.checkpoints {
+		if err := f.save(due, changed); err != nil {
+			for _, l := range changed {
+				d.noteChanged(l)
+			}
+			return err
+		}
+	}
 	return nil
 }
 
@@ -152,21 +173,6 @@ func (d *Dir) removeBootCheckpoint() {
 // LostPages returns whether an earlier process has failed to write to the directory since the machine started. If so, the logs
 // may lack unsynced records, as after a power cut.
 func (d *Dir) LostPages() bool { return d.pagesLost }
-
-// offsetsContent returns the content of a checkpoint file that has one offset of each partition. Unless withZeros is set,
-// it omits the partitions whose offset is 0.
-func (d *Dir) offsetsContent(offset func(*partitionState) wire.Offset, withZeros bool) []byte {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	c := make(offsetCheckpoint, len(d.partitions))
-	for name, p := range d.partitions {
-		p.update()
-		if value := offset(p); value > 0 || withZeros {
-			c[name] = value
-		}
-	}
-	return c.encode()
-}
 
 func (d *Dir) bootsContent() []byte {
 	d.mu.Lock()

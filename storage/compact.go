@@ -224,7 +224,7 @@ func (l *Log) noteCleaned(limit wire.Offset, generation uint64) {
 	l.dir.keeper.ticking.Lock() // no truncation can begin meanwhile
 	defer l.dir.keeper.ticking.Unlock()
 	if l.Generation() == generation && l.compaction.raiseCleaned(limit) {
-		l.dir.due.Or(dueCleaned)
+		l.dir.noteChanged(l)
 		l.dir.track(l) // for compactionFile
 	}
 }

@@ -20,8 +20,8 @@ import (
 // A follower cannot know what the leader's compaction has removed. So each gap in the copied offsets raises the purged
 // offset, too.
 //
-// compactionFile has the purged offset, and a copy of the cleaned offset. The checkpoint of the directory has no checksum,
-// and a cleaned offset that is too high would let compaction remove a tombstone before the value that it deletes.
+// compactionFile has the purged offset, and a copy of the cleaned offset. Older versions write the checkpoint of the directory
+// without a checksum, and a cleaned offset that is too high would let compaction remove a tombstone before the value that it deletes.
 
 const compactionFile = "compaction-checkpoint"
 

@@ -106,7 +106,7 @@ func TestWrongCleanedOffsetBringsNoDeletedValueBack(t *testing.T) {
 	k.put("c=1")
 	k.settleAll()
 	files := readDirFiles(t, k.dir.path)
-	flipped := offsetCheckpoint{testRef().name(): k.CleanedOffset() | 2}.encode()
+	flipped := offsetCheckpoint{testRef().name(): k.CleanedOffset() | 2}.encode(0)
 	k = openKeyedLog(t, files.with(cleanedFile, flipped).write(t), quickFS{}, compactedConfig())
 	for range 2 {
 		k.clean(1 << 20)

@@ -35,6 +35,7 @@ type Dir struct {
 	cleaner *cleaner
 	opener  workQueue
 
+	checkpoints    []*checkpointFile // those with offsets, in the order in which they are written
 	truncator      *truncator
 	startingInside wire.DiskLock // locked by Log.startInside, before keeper.ticking
 
@@ -42,7 +43,7 @@ type Dir struct {
 	gate      backgroundGate
 	full      atomic.Bool   // appends are refused until space is free again
 	unchecked atomic.Int64  // bytes appended since the last check of the free space
-	due       atomic.Uint32 // checkpoint files to write, as bits; see dueStarts
+	due       atomic.Uint32 // checkpoint files to replace, as bits; see dueStarts
 	closing   atomic.Bool
 	progress  *atomic.Int64 // see Dir.Progress
 
@@ -163,8 +164,14 @@ func (d *Dir) load() error {
 	case err != nil:
 		return err
 	}
-	recovery, starts, hws := d.loadOffsetCheckpoint(recoveryPointFile), d.loadOffsetCheckpoint(logStartFile), d.loadOffsetCheckpoint(highWatermarkFile)
-	cleaned := d.loadOffsetCheckpoint(cleanedFile)
+	starts := d.loadCheckpoint(&checkpointFile{name: logStartFile, bit: dueStarts, offset: func(p *partitionState) wire.Offset { return p.start }})
+	recovery := d.loadCheckpoint(&checkpointFile{
+		name: recoveryPointFile, bit: dueRecovery, offset: func(p *partitionState) wire.Offset { return p.recovery }, withZeros: true,
+	})
+	hws := d.loadCheckpoint(&checkpointFile{
+		name: highWatermarkFile, bit: dueWatermarks, offset: func(p *partitionState) wire.Offset { return p.hw }, withZeros: true,
+	})
+	cleaned := d.loadCheckpoint(&checkpointFile{name: cleanedFile, bit: dueCleaned, offset: func(p *partitionState) wire.Offset { return p.cleaned }})
 	d.earlierRecovery = recovery
 	boots, missing := d.loadBootCheckpoint()
 	d.pagesLost = missing && len(names) > 0

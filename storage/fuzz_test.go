@@ -227,7 +227,7 @@ func FuzzCheckpoints(f *testing.F) {
 	f.Add([]byte(`{"version": 1, "directory_id": "x"}`))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		if c, err := parseOffsetCheckpoint(content); err == nil {
-			if again, err := parseOffsetCheckpoint(c.encode()); err != nil || len(again) != len(c) {
+			if again, err := parseOffsetCheckpoint(c.offsets.encode(c.salt)); err != nil || len(again.offsets) != len(c.offsets) {
 				t.Fatalf("parsing the encoded offsets again = %v, %v; want %v", again, err, c)
 			}
 		}

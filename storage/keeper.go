@@ -21,6 +21,7 @@ type keeper struct {
 
 	mu        sync.Mutex
 	tracked   []*Log // logs to checkpoint: their recovery points, indexes, epochs or damage may not be saved yet
+	changed   []*Log // see Dir.noteChanged
 	snapshots []snapshotJob
 	reindexed []indexJob
 	removals  []removal

@@ -52,6 +52,7 @@ type Log struct {
 	opened      atomic.Bool   // recovery is over, so other goroutines may use the log
 	awaited     atomic.Bool   // see SetAwaited
 	tracked     atomic.Bool   // the log is in the keeper's list of logs to checkpoint
+	changed     atomic.Bool   // the log is in the keeper's list of logs with changed offsets
 
 	// All transactions that end at or above offset transactionsFrom are known in memory; see transactions.go.
 	transactionsFrom atomic.Int64
@@ -124,9 +125,7 @@ func (l *Log) Size() int64 { return l.size.Load() }
 // SetHighWatermark sets the high watermark that the directory's checkpoint saves.
 func (l *Log) SetHighWatermark(hw wire.Offset) {
 	if l.hw.Swap(int64(hw)) != int64(hw) {
-		if l.dir.due.Load()&dueWatermarks == 0 {
-			l.dir.due.Or(dueWatermarks)
-		}
+		l.dir.noteChanged(l)
 	}
 }
 

@@ -155,16 +155,11 @@ func (d *Dir) openFiles(l *Log) error {
 	}
 	end := l.EndOffset()
 	l.hw.Store(int64(min(known.hw, end)))
-	if known.hw > end {
-		d.due.Or(dueWatermarks)
-	}
 	l.loadCompaction(known.cleaned)
-	if known.cleaned > l.CleanedOffset() {
-		d.due.Or(dueCleaned)
-	}
 	d.mu.Lock()
 	p.log = l
 	p.recovery = min(p.recovery, end)
+	d.noteChanged(l) // recovery may have corrected any of the offsets
 	if !p.recovered {
 		p.recovered = true
 		d.due.Or(dueBoots)
@@ -266,7 +261,7 @@ func (l *Log) detach() {
 		p.update()
 		p.log = nil
 		d.progress.Add(1)
-		d.due.Or(dueStarts | dueWatermarks)
+		d.noteChanged(l)
 	}
 	d.mu.Unlock()
 	l.mu.Lock()

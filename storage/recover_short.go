@@ -31,7 +31,7 @@ func (l *Log) reportShort(s *segment, position int64, from wire.Offset, reason e
 }
 
 // findStart returns the log start. Two files have it: the checkpoint, and the epoch file, whose first epoch begins there. The
-// keeper writes both before it removes segments. Only the epoch file has a checksum, so it decides if it is verified.
+// keeper writes both before it removes segments. The checkpoint of an older version has no checksum, so a verified epoch file decides.
 // firstEpoch is wire.NoOffset if the file has no epoch.
 func (r *recovery) findStart(checkpointed, firstEpoch wire.Offset, verified bool) (wire.Offset, error) {
 	l := r.l
@@ -48,7 +48,6 @@ func (r *recovery) findStart(checkpointed, firstEpoch wire.Offset, verified bool
 	case firstEpoch < checkpointed:
 		l.dir.log.Warn("log start in the checkpoint is ignored: the leader epochs do not confirm it",
 			"topic", l.ref.Topic, "partition", l.ref.Partition, "offset", firstEpoch, "found", checkpointed)
-		l.dir.due.Or(dueStarts)
 	case firstEpoch > r.durable:
 		return checkpointed, nil // a truncation may have lowered the start after the epoch file was written
 	}

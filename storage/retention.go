@@ -24,7 +24,7 @@ func (l *Log) AdvanceStart(to wire.Offset) error {
 		return nil
 	}
 	l.start.Store(int64(to))
-	l.dir.due.Or(dueStarts)
+	l.dir.noteChanged(l)
 	l.mu.Lock()
 	l.epochs.trim(to)
 	l.mu.Unlock()
@@ -240,7 +240,7 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	l.start.Store(max(l.start.Load(), int64(first)))
 	l.epochs.trim(l.StartOffset())
 	l.mu.Unlock()
-	l.dir.due.Or(dueStarts)
+	l.dir.noteChanged(l)
 	l.dir.track(l) // first, so that the keeper saves the epochs before it removes the files
 	l.keepProducers(dropped)
 	l.discard(dropped)

@@ -195,15 +195,7 @@ func (v *verifier) loadEpochs(dir string) {
 	if err != nil {
 		return
 	}
-	content, err := disk.ReadFile(v.fsys, filepath.Join(filepath.Dir(dir), recoveryPointFile), maxCheckpointBytes)
-	if err != nil {
-		return
-	}
-	points, err := parseOffsetCheckpoint(content)
-	if err != nil {
-		return
-	}
-	v.epochs, v.known = epochs, points[name]
+	v.epochs, v.known = epochs, peekCheckpoint(v.fsys, filepath.Dir(dir), recoveryPointFile)[name]
 }
 
 // hasWrongEpoch returns whether the leader epoch of a batch below the recovery point is damaged.

@@ -120,12 +120,8 @@ func (v *verifier) missingStart(dir string, base, start, point wire.Offset) (d d
 	return disk.Damage{File: dir, Offset: start, What: fmt.Sprintf("%v, from this offset up to %d", errStartMissing, base)}, start < base
 }
 
-// peekCheckpoint returns the content of a checkpoint file, or nil if it cannot be read.
+// peekCheckpoint returns the offsets in a checkpoint file and its changes, or nil if the file cannot be read.
 func peekCheckpoint(fsys disk.FS, dir, name string) offsetCheckpoint {
-	content, err := disk.ReadFile(fsys, filepath.Join(dir, name), maxCheckpointBytes)
-	if err != nil {
-		return nil
-	}
-	c, _ := parseOffsetCheckpoint(content) // Verify reports a malformed file
-	return c
+	c, _ := readOffsets(fsys, filepath.Join(dir, name)) // Verify reports a damaged file
+	return c.offsets
 }
