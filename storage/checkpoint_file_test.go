@@ -57,7 +57,7 @@ type checkpointMeter struct {
 	bytes *atomic.Int64
 }
 
-type meteredFile struct {
+type meteredCheckpoint struct {
 	disk.File
 	bytes *atomic.Int64
 }
@@ -65,12 +65,12 @@ type meteredFile struct {
 func (m checkpointMeter) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	f, err := m.FS.OpenFile(name, flag, perm)
 	if err == nil && strings.Contains(name, "-offset-checkpoint") {
-		f = meteredFile{f, m.bytes}
+		f = meteredCheckpoint{f, m.bytes}
 	}
 	return f, err
 }
 
-func (f meteredFile) WriteAt(b []byte, at int64) (int, error) {
+func (f meteredCheckpoint) WriteAt(b []byte, at int64) (int, error) {
 	f.bytes.Add(int64(len(b)))
 	return f.File.WriteAt(b, at)
 }

@@ -53,6 +53,9 @@ func (d *Dir) MarkStray(ref LogRef) error {
 	if p != nil && p.log != nil {
 		return fmt.Errorf("cannot mark %s as stray: the log is open", ref)
 	}
+	if err := d.checkReplayed(ref.name()); err != nil { // the next replay would not find the log
+		return err
+	}
 	return d.renameAway(ref.name(), strayDirMark)
 }
 

@@ -61,7 +61,8 @@ type Dir struct {
 	pagesLost bool
 	// earlierRecovery has the recovery points that OpenDir has read; see also expectJournaled. It never changes afterwards.
 	earlierRecovery offsetCheckpoint
-	journalDamage   error // see Dir.JournalDamage
+	journalDamage   error           // see Dir.JournalDamage
+	postponed       postponedReplay // never changes after OpenDir
 
 	pagesDropped atomic.Bool // a write failed, so boot-checkpoint must be removed: see removeBootCheckpoint
 	failOnce     sync.Once

@@ -52,7 +52,7 @@
 //     single step, so a reader finds either the old segments or the new one (compact.go).
 //   - A read_committed consumer gets a complete list of the aborted transactions among its records, or an error. This
 //     is true even if the index file could not be written (transactions.go).
-//   - Indexes, snapshots and checkpoints are caches. If one of them is missing or malformed, recovery or a lookup takes
+//   - Indexes, snapshots and checkpoints are caches. If one of them is missing or damaged, recovery or a lookup takes
 //     longer, but no record is lost. The journal and its checkpoint are no caches: their loss makes all logs short.
 //   - Read does not copy records but lends them: it returns a part of a file. The file stays open until the caller
 //     releases this part. Before Read lends bytes, it verifies their checksums, unless this process wrote or verified them
@@ -64,6 +64,7 @@
 //
 // Begin with log.go, append.go and roll.go, which begins new segments; then read.go, syncer.go, recover.go and keeper.go.
 // journal.go explains how small appends share their disk writes. inspect_journal.go reads the journal for Dump and Verify.
+// journal_rescue.go finds the records of a damaged journal. checkpoint_offsets.go has the checksums and changes of checkpoints.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
 // move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.

@@ -330,15 +330,20 @@ func dumpRecords(f disk.File, d *Dumped) error {
 	if err := disk.ReadFull(f, batch, d.Position); err != nil {
 		return err
 	}
+	d.Records, d.Damage = decodeRecords(batch)
+	return nil
+}
+
+// decodeRecords returns the records of a batch, up to the first invalid one.
+func decodeRecords(batch []byte) (records []record.Record, err error) {
 	var r record.Reader // not closed, since the records still use its memory
-	d.Damage = r.Reset(batch, maxDecompressed)
+	err = r.Reset(batch, maxDecompressed)
 	var rec record.Record
-	for d.Damage == nil && r.Next(&rec) {
-		d.Records = append(d.Records, rec)
+	for err == nil && r.Next(&rec) {
+		records = append(records, rec)
 		rec = record.Record{}
 	}
-	d.Damage = errors.Join(d.Damage, r.Err())
-	return nil
+	return records, errors.Join(err, r.Err())
 }
 
 func dumpEntries(f disk.File, name string, size int64, entryBytes int, visit func(Dumped) error, fill func(*Dumped, []byte)) error {

@@ -102,9 +102,8 @@ func readJournal(fsys disk.FS, root string, wanted func(journal.Entry) bool) Jou
 		return report
 	}
 	defer func() { _ = r.Close() }()
-	points := peekCheckpoint(fsys, root, recoveryPointFile)
 	err = r.Each(func(e journal.Entry) error {
-		if wanted(e) && points.needs(e) {
+		if wanted(e) {
 			report.compare(fsys, filepath.Join(root, e.Log), e)
 		}
 		return nil
@@ -113,7 +112,7 @@ func readJournal(fsys disk.FS, root string, wanted func(journal.Entry) bool) Jou
 	return report
 }
 
-// compare adds a patch for each batch of an entry that its segment lacks. It skips the same entries as replay.write.
+// compare adds a patch for each batch of an entry that its segment lacks. It skips the same entries as the replay.
 func (r JournalReport) compare(fsys disk.FS, dir string, e journal.Entry) {
 	name := filepath.Join(dir, offsetFile(e.Base, logSuffix))
 	f, size, err := disk.OpenToRead(patchedFS{fsys, r.patches}, name)
@@ -121,7 +120,7 @@ func (r JournalReport) compare(fsys disk.FS, dir string, e journal.Entry) {
 		return // Verify reports a segment that is missing or unreadable
 	}
 	defer func() { _ = f.Close() }()
-	if id, err := loadTopicID(fsys, dir); err == nil && id != e.Topic || e.At > size {
+	if id, _ := loadTopicID(fsys, dir); !belongsTo(e, id) || e.At > size {
 		return
 	}
 	for at, rest := e.At, e.Batches; len(rest) > 0; {

@@ -1,6 +1,7 @@
 package storage_test
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -112,8 +113,19 @@ func (i interrupted[M, P]) powerCut(t *testing.T, seed uint64) {
 	found := i.disk.Crash(i.chances(seed))
 	t.Run(fmt.Sprintf("%s/power=%d", i.name, seed), func(t *testing.T) {
 		t.Logf("the script ended with %v", i.err)
+		if i.err == nil || errors.Is(i.err, crashfs.ErrPowerOff) {
+			expectNoDamage(t, found)
+		}
 		P(i.known.clone()).check(t, found, "boot-2")
 	})
+}
+
+// expectNoDamage checks that Verify does not take the traces of a power cut for damage.
+func expectNoDamage(t *testing.T, fsys disk.FS) {
+	t.Helper()
+	if damage, err := storage.Verify(fsys, "data"); len(damage) > 0 || err != nil && !disk.IsMissing(err) {
+		t.Errorf("Verify after a power cut = %v, %v; want no damage", damage, err)
+	}
 }
 
 // powerCutTwice cuts the power at the end of the script. Then it calls useLog, and cuts the power again after one of

@@ -19,6 +19,7 @@ import (
 //   - Each byte below a flushed offset is in a synced segment, or in a live entry of a synced frame.
 //   - The tail and the marks pass only settled entries.
 //   - Before a segment gets shorter, or its name gets other content, a durable mark covers its entries.
+//   - A ring is removed only if the segments have all its live entries that are still needed (journal_plan.go).
 //   - An append never waits for the journal. The syncer takes what the journal does not.
 type sharedJournal struct {
 	dir     *Dir
@@ -29,6 +30,8 @@ type sharedJournal struct {
 	// ending is the number of the lowering that ends the journal of an earlier process, if OpenDir had no room for that. It stands for a
 	// mark of every log.
 	ending uint64
+	// keepsRing is set until the ring of an earlier process is set aside. keeper.ticking guards it.
+	keepsRing bool
 
 	mu        sync.Mutex // locked after Dir.mu and Log.mu
 	accepting bool       // the ring takes entries
@@ -115,6 +118,12 @@ func (j *sharedJournal) mark(name string) (lowering uint64) {
 // writeCheckpoint saves the journal's checkpoint. The caller holds keeper.ticking.
 func (j *sharedJournal) writeCheckpoint() (err error) {
 	d := j.dir
+	if d.ReplayPostponed() {
+		return errReplayPostponed
+	}
+	if err := j.keepRing(); err != nil {
+		return err
+	}
 	c, renamed := j.nextCheckpoint()
 	if renamed {
 		err = d.fsys.SyncDir(d.path) // otherwise a power cut could bring a deleted log back without its entries

@@ -36,7 +36,7 @@ var plantedBugs = []plantedBug{
 		runBefore("journal_append.go", "if covered == s.size {", "return batches"),
 	},
 	{
-		"the recovery point follows the flushed offset", "CrashAtAnyStep/small_and_large", brokenPromise,
+		"the recovery point follows the flushed offset", "OverrulesWrongBits/recovery_point$", `want "a 0 1`,
 		runBefore("recovery_point.go", "k.dir.setRecoveryPoint(l, synced)", "synced = l.FlushedOffset()"),
 	},
 	{
@@ -165,8 +165,8 @@ var plantedBugs = []plantedBug{
 		runBefore("journal_trim.go", "<-t.committer.done", "d.removeRing()"),
 	},
 	{
-		"the spare is not freed", "CrashAtAnyStep/on_a_full_disk", "cannot be replayed",
-		neverTrue("journal_trim.go", "&& ring.Exists()"),
+		"the spare is not freed", "CrashAtAnyStep/on_a_full_disk", "not replayed yet|has a ring = true",
+		slices.Concat(neverTrue("journal_trim.go", "&& ring.Exists()"), neverTrue("journal_replay.go", "&& ring.Exists()")),
 	},
 }
 

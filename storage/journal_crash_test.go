@@ -153,7 +153,7 @@ func (w *world) verifyCrashes(t *testing.T, moment string, seed int) {
 	}
 
 	w.mount(left.Crash(losingAll()))
-	must(t, w.disk.RemoveAll("data/recovery-point-offset-checkpoint")) // only a cache, so it cannot take the place of a mark
+	must(t, w.disk.RemoveAll(recoveryPointsPath)) // only a cache, so it cannot take the place of a mark
 	verify("power cut and loss of the recovery points")
 
 	w.mount(left.Kill())

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/journal"
 )
@@ -17,6 +18,14 @@ func TestJournalDamageMakesAllLogsShort(t *testing.T) {
 		harmed("frame in the middle", func(w *world) { w.powerCut(); w.rotFrame(1) }),
 		harmed("frame in the middle after a kill", func(w *world) { w.kill(); w.rotFrame(1) }),
 		harmed("last frame below the saved head", func(w *world) { w.tick(); w.powerCut(); w.rotFrame(3) }),
+		harmed("frame in the middle on a full disk", func(w *world) {
+			w.powerCut()
+			w.rotFrame(1)
+			w.takeSpare()
+			w.openDirs()
+			w.expectOffline("a b c")
+			w.kill()
+		}),
 		harmed("header of the ring", func(w *world) { w.powerCut(); w.must(w.disk.Rot(ringPath, 10)) }),
 		harmed("missing ring", func(w *world) { w.powerCut(); w.lose(ringPath) }),
 		harmed("empty ring", func(w *world) { w.powerCut(); w.replace(ringPath, nil) }),
@@ -52,14 +61,79 @@ func TestJournalWithDamageIsReplayedAndKept(t *testing.T) {
 		w.doubt = true
 		w.verify()
 		w.expect(w.dirs["data"].JournalDamage() != nil, "JournalDamage = nil, want the reason")
-		files, err := w.disk.ReadDir("data")
-		kept := slices.ContainsFunc(files, func(f fs.DirEntry) bool { return strings.HasSuffix(f.Name(), ".damaged") })
-		w.expect(kept, "files = %v, %v; want the damaged ring among them", files, err)
+		w.expect(w.hasKeptRing(), "the damaged ring is gone, want it set aside")
 
 		w.powerCut()
 		w.verify()
 		w.expect(w.dirs["data"].JournalDamage() == nil, "the second start reports the damage again")
 	})
+}
+
+func TestJournalOverrulesWrongBitsInOtherFiles(t *testing.T) {
+	for name, harm := range map[string]func(*world){
+		"recovery point": func(w *world) { w.change(recoveryPointsPath, "a 0 1\n", "a 0 5\n") },
+		"recovery point of an older version": func(w *world) {
+			w.replace(recoveryPointsPath, []byte("0\n1\na 0 4\n"))
+		},
+		"log start": func(w *world) {
+			w.change("data/log-start-offset-checkpoint", "a 0 1\n", "a 0 3\n")
+			w.must(w.disk.RemoveAll("data/a-0/leader-epoch-checksum")) // it is not synced
+		},
+		"topic id": func(w *world) {
+			w.change("data/a-0/partition.metadata", "topic_id: Y", "topic_id: X")
+			w.openDirs()
+			w.expect(w.dirs["data"].RepairTopicID(w.logs["a"].ref), "the topic id was not repaired")
+			w.kill()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playStory(t, func(w *world) {
+				liveEntries(w)
+				w.deleteRecords("a", 1)
+				w.tick()
+				w.powerCut()
+				harm(w)
+				w.rotten = true
+				w.verify()
+			})
+		})
+	}
+}
+
+func TestJournalIsKeptIfRecordHasNoPlaceInItsLog(t *testing.T) {
+	const segment = "data/a-0/00000000000000000000.log"
+	for name, harm := range map[string]func(*world){
+		"missing segment":   func(w *world) { w.must(w.disk.Remove(segment)) },
+		"empty segment":     func(w *world) { w.replace(segment, nil) },
+		"missing directory": func(w *world) { w.must(w.disk.RemoveAll("data/a-0")) },
+		"another topic id":  func(w *world) { w.change("data/a-0/partition.metadata", "topic_id: YQA", "topic_id: BBB") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			playStory(t, func(w *world) {
+				liveEntries(w)
+				w.powerCut()
+				harm(w)
+				w.openDirs()
+				w.expectRing(false)
+				w.expect(w.hasKeptRing(), "the ring is gone, want it set aside")
+				w.open("b c")
+				w.expect(!w.logs["b"].LostDurable(), "the intact log b is short")
+			})
+		})
+	}
+}
+
+func (w *world) hasKeptRing() bool {
+	files, err := w.disk.ReadDir("data")
+	w.must(err)
+	return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return storage.IsDamagedJournal(f.Name()) })
+}
+
+// change replaces a text in a file.
+func (w *world) change(file, from, to string) {
+	content := string(w.read(file))
+	w.expect(strings.Contains(content, from), "%s = %q, want %q in it", file, content, from)
+	w.replace(file, []byte(strings.Replace(content, from, to, 1)))
 }
 
 // harmed returns the story of a start after a crash with damage. Each record that was only in the journal may be lost.

@@ -87,11 +87,15 @@ func (l *promisedLog) errLost(offset wire.Offset) error {
 
 // verify starts a process, and compares each log with its promises. It takes an unfinished move back.
 func (w *world) verify() {
+	if damage, _ := storage.Verify(w.disk, "data"); len(damage) > 0 && !w.doubt && !w.rotten {
+		w.must(fmt.Errorf("doubt without damage: Verify reports %v", damage))
+	}
 	w.openDirs()
 	found := map[string]bool{}
 	for _, name := range w.paths {
 		d := w.dirs[name]
 		w.expect(w.doubt || d.JournalDamage() == nil, "doubt without damage: %v", d.JournalDamage())
+		w.expect(w.doubt || !w.hasKeptRing(), "doubt without damage: the ring is set aside")
 		held, err := d.HeldLogs()
 		w.must(err)
 		for _, h := range held {

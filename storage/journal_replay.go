@@ -28,63 +28,120 @@ func (d *Dir) replayJournal() error {
 		return nil
 	}
 	if r.Damage != nil {
-		return d.salvageJournal(r)
+		d.journalDamage = r.Damage
+		d.metrics.JournalsDamaged.Inc()
+		d.log.Error(`journal is damaged; the replicas in the directory may lack their newest records: see "troupe log rescue --help"`,
+			"dir", d.path, "err", r.Damage)
 	}
-	replayed := false
-	err = d.withSpare(r.Checkpoint.Shape, func() error {
-		// A kill may have come before the checkpoint was durable, or the deletion of a log whose entries the replay skips.
-		if err := d.fsys.SyncDir(d.path); err != nil || !r.Checkpoint.Exists() {
-			return err
-		}
-		if err := d.replayEntries(r); err != nil {
-			return err
-		}
-		replayed = true
-		return d.journal.writeCheckpoint()
-	})
-	if replayed && disk.IsFull(err) { // the broker must start, so that retention and deletions can make room
-		d.journal.ending = d.noteLowering(dueJournal)
-		d.becomeFull()
-		return r.Close()
+	plan, err := d.planReplay(r)
+	if err == nil {
+		err = d.replayAsFarAsFits(r, plan)
 	}
-	if err = errors.Join(err, r.Close()); err == nil {
-		d.removeRing()
-	}
-	return err
-}
-
-// salvageJournal replays what is left of a damaged journal, and keeps its file. It is unknown which logs had the lost entries, so all
-// logs become short.
-func (d *Dir) salvageJournal(r *journal.Reader) error {
-	d.journalDamage = r.Damage
-	d.metrics.JournalsDamaged.Inc()
-	d.log.Error("journal is damaged; the replicas in the directory may lack their newest records", "dir", d.path, "err", r.Damage)
-	err := d.withSpare(r.Checkpoint.Shape, func() error {
-		if err := d.markAllShort(); err != nil {
-			return err
-		}
-		return d.replayEntries(r)
-	})
-	if err = errors.Join(err, r.Close()); err == nil && r.HasRing() {
-		err = d.renameDurably(journal.RingFile, uniqueName(journal.RingFile, damagedSuffix))
-	}
-	if err != nil {
+	d.journal.keepsRing = err == nil && r.HasRing() && (r.Damage != nil || plan.stranded)
+	if err = errors.Join(err, r.Close()); err != nil {
 		return err
 	}
-	return d.journal.writeCheckpoint()
+	return d.endJournal(r, plan)
 }
 
-// JournalDamage returns what OpenDir has found wrong with the journal, or nil. Each log of the directory has then got a loss marker:
-// see Log.LostDurable.
+// replayAsFarAsFits replays the entries, and sets Dir.postponed if the disk is too full for some logs. It then adds nothing to any
+// segment, because the broker needs the remaining room to start, and to delete topics.
+func (d *Dir) replayAsFarAsFits(r *journal.Reader, plan *replayPlan) error {
+	if room := plan.room(func(l *plannedLog) int64 { return l.growth }); !d.makeRoom(r.Checkpoint.Shape, room.total()) {
+		d.postponed.logs = room
+	}
+	err := d.withSpare(r.Checkpoint.Shape, func() error {
+		// A kill may have come before the checkpoint was durable, or the deletion of a log whose entries the replay skips.
+		if err := d.fsys.SyncDir(d.path); err != nil {
+			return err
+		}
+		if err := d.markShort(plan); err != nil {
+			return err
+		}
+		return d.replayEntries(r, plan)
+	})
+	if !disk.IsFull(err) {
+		return err
+	}
+	// A quota, holes in the segments, or a file system that never overwrites: each entry may need room.
+	_, free := d.Usage()
+	d.postponed = postponedReplay{logs: plan.room(func(l *plannedLog) int64 { return l.entries }), unusable: free}
+	if !d.ReplayPostponed() {
+		return err
+	}
+	return nil
+}
+
+// makeRoom returns whether the disk has room for some bytes. It frees the spare end of the ring if little room would remain.
+func (d *Dir) makeRoom(ring journal.Shape, bytes int64) bool {
+	_, free := d.Usage()
+	if free < 0 {
+		return true // the writes will tell
+	}
+	if free < bytes+resumeBytes && ring.Exists() && journal.FreeSpare(d.fsys, d.path, ring) == nil {
+		_, free = d.Usage()
+	}
+	return free >= bytes
+}
+
+// endJournal saves a checkpoint without a ring, and removes the ring or sets it aside. On a full disk, it leaves that to the keeper.
+func (d *Dir) endJournal(r *journal.Reader, plan *replayPlan) error {
+	save := d.journal.writeCheckpoint
+	switch {
+	case d.ReplayPostponed():
+		d.log.Error("disk is too full to replay the journal; its records are safe, but their replicas stay offline until you free some room",
+			"dir", d.path, "bytes", d.postponed.logs.total(), "partitions", len(d.postponed.logs))
+	case r.Damage == nil && !r.Checkpoint.Exists():
+		save = func() error { return nil } // a crash has interrupted the creation or the removal of the ring
+	case plan.raised:
+		d.due.Or(dueJournal)
+		save = d.writeCheckpoints
+	}
+	switch err := d.withSpare(r.Checkpoint.Shape, save); {
+	case disk.IsFull(err): // the broker must start, so that retention and deletions can make room
+		d.journal.ending = d.noteLowering(dueJournal)
+		d.becomeFull()
+	case err != nil:
+		return err
+	default:
+		d.removeRing()
+	}
+	return nil
+}
+
+// keepRing sets the ring of an earlier process aside, if it may have the only copy of a record. That comes before the checkpoint that
+// ends the journal, since the next start removes a ring that no checkpoint names.
+func (j *sharedJournal) keepRing() error {
+	if !j.keepsRing {
+		return nil
+	}
+	d, name := j.dir, uniqueName(journal.RingFile, damagedSuffix)
+	if err := d.renameDurably(journal.RingFile, name); err != nil {
+		return err
+	}
+	j.keepsRing = false
+	d.log.Error(`journal is set aside, because it may have records that their logs lack; "troupe log rescue" saves them`,
+		"file", filepath.Join(d.path, name))
+	return nil
+}
+
+// JournalDamage returns what OpenDir has found wrong with the journal, or nil. Each log of the directory then gets a loss marker before
+// it opens: see Log.LostDurable.
 func (d *Dir) JournalDamage() error { return d.journalDamage }
 
-func (d *Dir) markAllShort() error {
-	names, err := d.partitionNames()
+// markShort durably saves the loss markers of a plan, except in the logs whose replay is postponed.
+func (d *Dir) markShort(plan *replayPlan) error {
+	var names []partitionName
+	for name, l := range plan.logs {
+		if l.short && !d.isPostponed(name) {
+			names = append(names, name)
+		}
+	}
 	errs := inParallel(len(names), syncConcurrency, func(i int) error {
 		marker := filepath.Join(d.path, names[i].String(), lossMarkerFile)
 		return writeFileAtomically(d.fsys, marker, encodeLossMarker(d.earlierRecovery[names[i]]), disk.Durably)
 	})
-	return cmp.Or(err, cmp.Or(errs...))
+	return cmp.Or(errs...)
 }
 
 // replayBytes limits the memory for entries that are collected, so that each segment gets few writes.
@@ -98,18 +155,18 @@ type replay struct {
 }
 
 type replayedSegment struct {
-	log   string
-	topic wire.TopicID
-	base  wire.Offset
+	log  string
+	base wire.Offset
 }
 
-// replayEntries durably writes the live entries above the recovery points to the segments.
-func (d *Dir) replayEntries(from *journal.Reader) error {
-	began, bytes, missing := d.cfg.Now(), 0, false
+// replayEntries durably writes the live entries to the segments. It also writes those below the recovery points: an entry has a
+// checksum, and the recovery points of an older version have none.
+func (d *Dir) replayEntries(from *journal.Reader, plan *replayPlan) error {
+	began, bytes := d.cfg.Now(), 0
 	r := replay{dir: d, segments: map[replayedSegment][]journal.Entry{}}
 	err := from.Each(func(e journal.Entry) error {
-		missing = d.expectJournaled(e) || missing
-		if !d.earlierRecovery.needs(e) {
+		name, _ := parsePartitionName(e.Log) // the plan has no invalid name
+		if l := plan.logs[name]; l == nil || !belongsTo(e, l.id) || d.isPostponed(name) {
 			return nil
 		}
 		bytes += len(e.Batches)
@@ -125,21 +182,14 @@ func (d *Dir) replayEntries(from *journal.Reader) error {
 		d.removeBootCheckpoint() // the kernel may have dropped pages
 		return err
 	}
-	d.log.Info("journal replayed", "dir", d.path, "bytes", bytes, "took", d.cfg.Now().Sub(began))
-	if missing {
-		return d.writeCheckpoints()
+	if from.Checkpoint.Exists() && !d.ReplayPostponed() {
+		d.log.Info("journal replayed", "dir", d.path, "bytes", bytes, "took", d.cfg.Now().Sub(began))
 	}
 	return nil
 }
 
-// needs returns whether an entry has records above these recovery points.
-func (c offsetCheckpoint) needs(e journal.Entry) bool {
-	name, err := parsePartitionName(e.Log)
-	return err == nil && e.End > c[name]
-}
-
 func (r *replay) add(e journal.Entry) error {
-	s := replayedSegment{e.Log, e.Topic, e.Base}
+	s := replayedSegment{e.Log, e.Base}
 	entries := r.segments[s]
 	if n := len(entries) - 1; n >= 0 && entries[n].At+int64(len(entries[n].Batches)) == e.At {
 		entries[n].Batches = append(entries[n].Batches, e.Batches...)
@@ -161,15 +211,11 @@ func (r *replay) flush() error {
 	return cmp.Or(errs...)
 }
 
-// write writes the collected entries of a segment. It skips a missing file, and entries that begin after the end of the file. If that is
-// damage rather than retention or a deletion, the log lacks synced bytes, and recovery reports it.
+// write writes the collected entries of a segment. It skips a missing file, and entries that begin after the end of the file: see
+// replayPlan.
 func (r *replay) write(s replayedSegment) error {
 	d := r.dir
-	path := filepath.Join(d.path, s.log)
-	if id, err := loadTopicID(d.fsys, path); err == nil && id != s.topic { // an operator can still repair an unreadable id
-		return nil
-	}
-	f, err := d.fsys.OpenFile(filepath.Join(path, offsetFile(s.base, logSuffix)), os.O_RDWR, 0)
+	f, err := d.fsys.OpenFile(filepath.Join(d.path, s.log, offsetFile(s.base, logSuffix)), os.O_RDWR, 0)
 	if disk.IsMissing(err) {
 		return nil
 	} else if err != nil {

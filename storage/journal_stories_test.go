@@ -1,9 +1,11 @@
 package storage_test
 
 import (
+	"fmt"
 	"syscall"
 	"time"
 
+	"github.com/troupe-mq/troupe/storage/disk"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/storage/journal"
 )
@@ -32,8 +34,29 @@ func smallestRing(w *world) {
 func spareTaken(w *world) {
 	liveEntries(w)
 	w.kill()
-	w.must(journal.FreeSpare(w.disk, "data", journal.Shape{Bytes: w.cfg.JournalBytes}))
-	w.faults.SetFree(0)
+	w.takeSpare()
+}
+
+// postponedReplay starts after a power cut, with too little room for the records of the logs a and b.
+func postponedReplay(w *world) {
+	liveEntries(w)
+	w.powerCut()
+	w.takeSpare()
+	w.faults.SetFree(journal.BlockBytes)
+	w.openDirs()
+}
+
+// manyPartitions makes the checkpoints so large that they get files of changes.
+func manyPartitions(w *world) {
+	w.openDirs()
+	w.stop()
+	for i := range 100 {
+		w.must(w.disk.MkdirAll(fmt.Sprint("data/idle-", i), disk.DirPerm))
+	}
+	liveEntries(w)
+	w.trim()
+	_, err := w.disk.Stat(recoveryPointsPath + ".changes")
+	w.must(err)
 }
 
 var stories = []story{
@@ -293,6 +316,40 @@ var stories = []story{
 		w.start()
 		w.faults.SetFree(1 << 30)
 		w.truncate("a", 2)
+	}},
+	{"no room for the replay", postponedReplay, func(w *world) {
+		d := w.dirs["data"]
+		w.expectOffline("a b")
+		w.open("c")
+		w.expect(d.MarkStray(w.logs["a"].ref) != nil, "a log was set aside without the records in the journal")
+		w.faults.SetFree(2 * journal.BlockBytes)
+		w.tick()
+		w.expect(!d.HasRoomForReplay(), "two blocks count as room for the replay of two logs")
+		w.logs["a"].deleted = true
+		w.must(d.RemoveLog(w.logs["a"].ref))
+		w.tick()
+		w.expect(d.HasRoomForReplay(), "no room for the replay after the deletion of a log")
+		w.faults.SetFree(1 << 30)
+		w.tick()
+		w.expect(!d.Writable(), "the directory accepts appends before its replay")
+		w.stop()
+		w.expectRing(true)
+		w.openDirs()
+		w.expectRing(false)
+		w.open("b c")
+		w.small("b")
+	}},
+	{"quota stops the replay", func(w *world) { liveEntries(w); w.powerCut() }, func(w *world) {
+		w.faults.Fail(faultfs.Rule{Kind: faultfs.Write, Match: faultfs.Base("*.log"), Err: syscall.EDQUOT, Times: -1})
+		w.openDirs()
+		w.expectOffline("a b")
+		w.expect(!w.dirs["data"].HasRoomForReplay(), "the space beyond the quota counts as room, so the broker would restart for ever")
+	}},
+	{"changes of checkpoints", manyPartitions, func(w *world) {
+		w.truncate("a", 2)
+		w.large("a b")
+		w.tick()
+		w.small("a")
 	}},
 	{"journal turned off after a crash", func(w *world) { liveEntries(w); w.powerCut(); w.cfg.JournalBytes = 0 }, func(w *world) {
 		w.start()

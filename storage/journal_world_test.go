@@ -33,8 +33,9 @@ import (
 //	journal_bugs_test.go      bugs that these tests must find
 
 const (
-	ringPath       = "data/" + journal.RingFile
-	checkpointPath = "data/" + journal.CheckpointFile
+	ringPath           = "data/" + journal.RingFile
+	checkpointPath     = "data/" + journal.CheckpointFile
+	recoveryPointsPath = "data/recovery-point-offset-checkpoint"
 
 	smallValueBytes = 600 // more than a sector, so a power cut can tear the batch
 	largeValueBytes = 13 << 10
@@ -58,6 +59,7 @@ type world struct {
 	appends int             // makes each value unique
 	hurried bool            // see hurry
 	doubt   bool            // the journal is damaged, so each log must be short
+	rotten  bool            // the story has damaged a file other than the journal
 	err     error           // why the story has ended early
 }
 
@@ -248,6 +250,20 @@ func (w *world) open(names string) {
 	}
 }
 
+// expectOffline checks that logs do not open, because the disk is too full for their replay.
+func (w *world) expectOffline(names string) {
+	for name := range strings.FieldsSeq(names) {
+		_, err := w.dirs["data"].OpenLog(w.logs[name].ref, w.logs[name].cfg)
+		w.expect(disk.IsFull(err), "OpenLog of %s before its replay = %v, want a full disk", name, err)
+	}
+}
+
+// takeSpare fills the disk, after a broker has freed the spare of the ring.
+func (w *world) takeSpare() {
+	w.must(journal.FreeSpare(w.disk, "data", journal.Shape{Bytes: w.cfg.JournalBytes}))
+	w.faults.SetFree(0)
+}
+
 // append appends one record for each name. Unless syncs are held, the log must report the record as durable.
 func (w *world) append(names string, valueBytes int) {
 	for name := range strings.FieldsSeq(names) {
@@ -374,7 +390,7 @@ func (w *world) recreate(name string) {
 func (w *world) rot(name string, offset wire.Offset) {
 	l := w.logs[name]
 	l.withdraw(offset)
-	l.cfg.Salvage, l.cfg.Refill = true, true
+	l.cfg.Salvage, l.cfg.Refill, w.rotten = true, true, true
 	w.must(w.disk.Rot(fmt.Sprintf("data/%s/%020d.log", l.ref, 0), int64(offset)*int64(len(l.batches[0]))+smallValueBytes/2))
 	w.dirs[l.dir].Scrub()
 	w.tick()

@@ -27,6 +27,9 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 	if _, err := parsePartitionName(name.String()); err != nil || ref.ID.IsZero() {
 		return nil, wire.Errorf(wire.InvalidTopic, "partition name %q or topic id %s is invalid", name, ref.ID)
 	}
+	if err := d.checkReplayed(name); err != nil {
+		return nil, err
+	}
 	if err := d.closeBefore(name); err != nil {
 		return nil, err
 	}

@@ -38,22 +38,26 @@ func (d *Dir) checkMounted() error {
 	return nil
 }
 
-const topicFile = "partition.metadata"
+const (
+	topicFile         = "partition.metadata"
+	maxTopicFileBytes = 4096
+)
 
 func saveTopicID(fsys disk.FS, path string, id wire.TopicID) error {
-	content := "version: 0\ntopic_id: " + id.String()
-	return writeFileAtomically(fsys, filepath.Join(path, topicFile), []byte(content), disk.Durably)
+	return writeFileAtomically(fsys, filepath.Join(path, topicFile), encodeTopicFile(id), disk.Durably)
 }
+
+func encodeTopicFile(id wire.TopicID) []byte { return []byte("version: 0\ntopic_id: " + id.String()) }
 
 // loadTopicID returns the topic id of a partition's directory.
 func loadTopicID(fsys disk.FS, path string) (wire.TopicID, error) {
-	content, err := disk.ReadFile(fsys, filepath.Join(path, topicFile), 4096)
+	content, err := disk.ReadFile(fsys, filepath.Join(path, topicFile), maxTopicFileBytes)
 	if err != nil {
 		return wire.TopicID{}, err
 	}
 	id, err := parseTopicFile(content)
 	if err != nil {
-		return id, fmt.Errorf("%w: %v", errTopicFile, err) //nolint:errorlint // the cause must not give the error a code for clients
+		return wire.TopicID{}, fmt.Errorf("%w: %v", errTopicFile, err) //nolint:errorlint // the cause must not give the error a code for clients
 	}
 	return id, nil
 }
@@ -76,6 +80,31 @@ func parseTopicFile(content []byte) (id wire.TopicID, err error) {
 		err = errors.New(topicFile + " has an unknown version")
 	}
 	return id, err
+}
+
+// resembles returns whether two files partition.metadata differ in exactly one byte. The file has no checksum, but topic ids are random.
+// So only damage makes such a small difference.
+func resembles(a, b []byte) bool {
+	different := 0
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			different++
+		}
+	}
+	return len(a) == len(b) && different == 1
+}
+
+// RepairTopicID returns whether a log that is not open has the given topic id, apart from one damaged byte. If so, it corrects the file.
+// Otherwise the log would count as that of another topic. If the correction fails, the log does not open.
+func (d *Dir) RepairTopicID(ref LogRef) bool {
+	path := filepath.Join(d.path, ref.String())
+	content, err := disk.ReadFile(d.fsys, filepath.Join(path, topicFile), maxTopicFileBytes)
+	if err != nil || !resembles(content, encodeTopicFile(ref.ID)) {
+		return false
+	}
+	d.log.Warn("topic id of a log is damaged and will be corrected", "topic", ref.Topic, "partition", ref.Partition, "dir", d.path)
+	d.handleError("", nil, saveTopicID(d.fsys, path, ref.ID))
+	return true
 }
 
 // setAsideUnidentified marks a log without a readable topic id as stray, since it may belong to an earlier topic of the same

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/troupe-mq/troupe/storage/journal"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/record"
 )
@@ -72,12 +71,7 @@ func (l *Log) AcceptStart() { l.damage.setStartLost(false) }
 // keepMissing keeps the recovery points of partitions whose directories are missing, so that OpenLog reports the loss. A
 // directory that waits for its removal shows that the partition was deleted on purpose.
 func (d *Dir) keepMissing(recovery offsetCheckpoint) {
-	deleted := make(map[string]bool)
-	for _, path := range d.leftovers() {
-		if dot := strings.LastIndexByte(path, '.'); strings.HasSuffix(path, deletedDirMark) && dot >= 0 {
-			deleted[filepath.Base(path[:dot])] = true
-		}
-	}
+	deleted := d.deletedLogs()
 	for name, offset := range recovery {
 		if d.partitions[name] == nil && offset > 0 && !deleted[name.String()] {
 			d.partitions[name] = &partitionState{recovery: offset, missing: true}
@@ -85,18 +79,24 @@ func (d *Dir) keepMissing(recovery offsetCheckpoint) {
 	}
 }
 
-// expectJournaled raises the recovery point of a missing partition to the end of an entry, and returns whether the partition is missing.
-// An operator may have moved its log to another directory after a power cut, without these records: see RecoveryPointOf.
-func (d *Dir) expectJournaled(e journal.Entry) bool {
-	name, _ := parsePartitionName(e.Log) // no partition has an invalid name
-	p := d.partitions[name]
-	if p == nil || !p.missing {
-		return false
+// deletedLogs returns the former names of the directories that wait for their removal.
+func (d *Dir) deletedLogs() map[string]bool {
+	deleted := make(map[string]bool)
+	for _, path := range d.leftovers() {
+		if dot := strings.LastIndexByte(path, '.'); strings.HasSuffix(path, deletedDirMark) && dot >= 0 {
+			deleted[filepath.Base(path[:dot])] = true
+		}
 	}
-	p.recovery = max(p.recovery, e.End)
+	return deleted
+}
+
+// expectJournaled raises the recovery point of a missing partition to the end of an entry. An operator may have moved its log to another
+// directory after a power cut, without these records: see RecoveryPointOf.
+func (d *Dir) expectJournaled(name partitionName, end wire.Offset) {
+	p := d.partitions[name]
+	p.recovery = max(p.recovery, end)
 	d.earlierRecovery[name] = p.recovery
 	d.due.Or(dueRecovery)
-	return true
 }
 
 // DoubtNewLog makes the log that OpenLog creates for a partition short, although the directory has no trace of an earlier log.

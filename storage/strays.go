@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -19,7 +20,8 @@ import (
 // PeekEnd returns the end offset of a log that is not open, and the leader epoch of its last batch. The epoch is
 // wire.NoEpoch if the log has no batch. PeekEnd reads only the end of the log, and verifies no checksum.
 func (d *Dir) PeekEnd(ref LogRef) (wire.EpochEnd, error) {
-	return d.peekEnd(filepath.Join(d.path, ref.String()))
+	end, err := d.peekEnd(filepath.Join(d.path, ref.String()))
+	return end, cmp.Or(err, d.checkReplayed(ref.name()))
 }
 
 func (d *Dir) peekEnd(path string) (wire.EpochEnd, error) {

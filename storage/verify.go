@@ -21,7 +21,8 @@ const maxDamage = 10_000
 // oldest segments are missing. Verify writes nothing, and may run while a broker uses the directory. It returns an error if
 // a file cannot be read at all.
 //
-// Verify also checks the journal. Bytes that its replay will restore are no damage.
+// Verify also checks the journal. Bytes that its replay will restore are no damage, and neither are the writes that a crash has
+// interrupted (verify_unfinished.go).
 func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
 	report := InspectJournal(fsys, path)
 	v := verifier{fsys: patchedFS{fsys, report.patches}}
@@ -33,13 +34,15 @@ func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
 		return nil, err
 	}
 	for i, name := range names {
-		known, last := len(v.found), isLastSegment(names[i:])
-		err := v.file(name, last)
+		known, end := len(v.found), nextSegment(names[i:])
+		err := v.file(name, end == math.MaxInt64)
 		if kind := kindOf(name); len(v.found) > known && (kind == offsetIndexFile || kind == timeIndexFile || kind == abortedFile) {
 			// A broker may have compacted the segment after Verify read the index. So compare the index with the
 			// segment again.
 			v.found = v.found[:known]
-			err = v.file(name, last)
+			if !v.isUnfinishedIndex(name, end) {
+				err = v.file(name, end == math.MaxInt64)
+			}
 		}
 		switch {
 		case disk.IsMissing(err): // a broker has removed the file, or merged it into the previous segment
@@ -55,23 +58,30 @@ func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
 	return v.found, nil
 }
 
-// isLastSegment returns whether no segment of the same partition follows the file names[0].
-func isLastSegment(names []string) bool {
+// nextSegment returns the base offset of the partition's segment after that of the file names[0], or math.MaxInt64 if none follows.
+func nextSegment(names []string) wire.Offset {
 	for _, name := range names[1:] {
-		if kindOf(name) == segmentFile {
-			return filepath.Dir(name) != filepath.Dir(names[0])
+		if filepath.Dir(name) != filepath.Dir(names[0]) {
+			break
+		}
+		if kindOf(name) == segmentFile && baseOf(name) > baseOf(names[0]) {
+			return baseOf(name)
 		}
 	}
-	return true
+	return math.MaxInt64
 }
 
 type verifier struct {
 	fsys  disk.FS
 	found []disk.Damage
 
-	dir   string      // directory of the segment that was verified last
-	end   wire.Offset // end of that segment, exclusive
-	whole bool        // that segment has no damage at its end
+	dir     string      // directory of the segment that was verified last
+	end     wire.Offset // end of that segment, exclusive
+	whole   bool        // that segment has no damage at its end
+	damaged bool        // the segments of that directory have damage
+	torn    bool        // the log in that directory has ended with an unfinished write, so recovery removes the rest
+
+	points *savedOffsets // recovery points; nil until they are needed
 
 	epochs []EpochStart // leader epochs of the partition; nil if they may be wrong
 	known  wire.Offset  // recovery point of the partition; verifier.epochs is complete below this offset
@@ -101,7 +111,7 @@ func (v *verifier) file(name string, last bool) error {
 		if err != nil {
 			return err
 		}
-		if damage := checkSmall(kind, content); damage != nil {
+		if damage := checkSmall(kind, content); damage != nil && (kind != producerFile || !isUnfinishedSnapshot(content)) {
 			v.report(disk.Damage{File: name, Offset: wire.NoOffset, What: damage.Error()})
 		}
 		return nil
@@ -123,19 +133,30 @@ func (v *verifier) file(name string, last bool) error {
 	}
 }
 
-// segment verifies all batches of a segment. After an invalid batch it continues with the next valid one.
-func (v *verifier) segment(f disk.File, name string, size int64, last bool) error {
-	base := baseOf(name)
-	switch dir := filepath.Dir(name); {
+// beginSegment checks that a segment begins where the one before it ends.
+func (v *verifier) beginSegment(name string) {
+	base, dir := baseOf(name), filepath.Dir(name)
+	switch {
 	case dir != v.dir:
-		v.open = openTransactions{}
+		v.open, v.damaged, v.torn = openTransactions{}, false, false
 		v.loadEpochs(dir)
+	case v.torn || base > v.end && !v.damaged && v.end >= v.recoveryPoint(dir):
+		v.torn = true
 	case base < v.end:
 		v.report(disk.Damage{File: name, Offset: base, What: fmt.Sprintf("the segment begins below %d, the end of the segment before it", v.end)})
 	case base > v.end && v.whole:
 		v.report(disk.Damage{File: name, Offset: v.end, What: "the last batches of the segment before this one are missing, from this offset on"})
 	}
 	v.whole, v.openBefore = true, v.open.clone()
+}
+
+// segment verifies all batches of a segment. After an invalid batch it continues with the next valid one.
+func (v *verifier) segment(f disk.File, name string, size int64, last bool) error {
+	v.beginSegment(name)
+	if v.torn {
+		return nil
+	}
+	base, dir := baseOf(name), filepath.Dir(name)
 	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
 	for {
@@ -149,7 +170,18 @@ func (v *verifier) segment(f disk.File, name string, size int64, last bool) erro
 		if isReadError(err) {
 			return err
 		}
+		if err != nil && !v.damaged {
+			unfinished, readErr := v.isUnfinishedBatch(f, dir, w, &h, err)
+			if readErr != nil {
+				return readErr
+			}
+			if unfinished {
+				v.torn = true
+				break
+			}
+		}
 		if err != nil {
+			v.damaged = true
 			next, _, found, findErr := record.Find(f, w.pos+1, size, func(h record.Header) bool {
 				return h.BaseOffset >= w.next && w.base <= h.BaseOffset
 			})
@@ -165,7 +197,8 @@ func (v *verifier) segment(f disk.File, name string, size int64, last bool) erro
 			continue
 		}
 		if v.hasWrongEpoch(&h) {
-			v.loadEpochs(filepath.Dir(name)) // a broker may have truncated the log, and appended batches with other epochs
+			v.points = nil // a broker may have truncated the log, and appended batches with other epochs
+			v.loadEpochs(dir)
 			if v.hasWrongEpoch(&h) {
 				v.report(disk.Damage{File: name, Position: w.pos, Offset: h.BaseOffset, What: fmt.Sprintf(
 					"the batch has leader epoch %d, but %s has %d for its offset", h.LeaderEpoch, epochFile, epochAt(v.epochs, h.LastOffset()))})
@@ -180,7 +213,7 @@ func (v *verifier) segment(f disk.File, name string, size int64, last bool) erro
 		}
 		w.advance(&h)
 	}
-	v.dir, v.end = filepath.Dir(name), w.next
+	v.dir, v.end = dir, w.next
 	return nil
 }
 
@@ -191,11 +224,9 @@ func (v *verifier) loadEpochs(dir string) {
 	if err != nil || !verified {
 		return
 	}
-	name, err := parsePartitionName(filepath.Base(dir))
-	if err != nil {
-		return
+	if point := v.recoveryPoint(dir); point != unknownPoint {
+		v.epochs, v.known = epochs, point
 	}
-	v.epochs, v.known = epochs, peekCheckpoint(v.fsys, filepath.Dir(dir), recoveryPointFile)[name]
 }
 
 // hasWrongEpoch returns whether the leader epoch of a batch below the recovery point is damaged.

@@ -42,9 +42,9 @@ func VerifyMetadata(fsys disk.FS, path string) ([]disk.Damage, error) {
 		}
 	}
 	if metadata.WentBack(own, confirmed) {
-		found = append(found, disk.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)})
+		return append(found, disk.Damage{File: path, Offset: wire.NoOffset, What: describeLoss(own, confirmed, ownWitness)}), nil
 	}
-	return found, nil
+	return nil, nil // at most an unfinished write, which the next start removes
 }
 
 // MissingMetadata reports a log directory that has no metadata log, although its broker remembers one there.

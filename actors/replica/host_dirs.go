@@ -21,6 +21,7 @@ func (h *Host) adoptLogs(image *metadata.Local) {
 			continue
 		}
 		for _, ref := range refs {
+			ref = repairTopicID(image, d, ref)
 			named := ref
 			if ref.ID.IsZero() {
 				// The id of the topic cannot be read. So adoptLogs looks up the topic by its name, which is part of the name of
@@ -44,6 +45,16 @@ func (h *Host) adoptLogs(image *metadata.Local) {
 		h.adoptCopy(image, ref, dirs)
 	}
 	h.settleStrays(image)
+}
+
+// repairTopicID returns the reference of a log with the id of its topic, if the id on the disk was only damaged.
+func repairTopicID(image *metadata.Local, d *storage.Dir, ref storage.LogRef) storage.LogRef {
+	topic, exists := image.Topic(ref.Topic)
+	right := storage.LogRef{Topic: ref.Topic, Partition: ref.Partition, ID: topic.ID}
+	if exists && ref != right && !image.WasDeleted(ref.ID) && d.RepairTopicID(right) {
+		return right
+	}
+	return ref
 }
 
 // warnOfUnknownCordons warns of items in cordoned.log.dirs that name none of the broker's directories.

@@ -20,7 +20,7 @@ func JournalWarning(dir string, damage error, strays []wire.Stray) string {
 	kept := ""
 	for _, stray := range strays {
 		if storage.IsDamagedJournal(stray.Path) {
-			kept = ", and keep the files journal.*.damaged if records are missing"
+			kept = `, and if records are missing, save them from the files journal.*.damaged with "troupe log rescue"`
 		}
 	}
 	return fmt.Sprintf("%s%s was damaged at the start (%v), so its replicas may have lost their newest records: "+
@@ -47,7 +47,7 @@ func keptJournal(path, size string) Finding {
 	return Finding{
 		Subject: path,
 		Problem: "the broker has set this damaged journal of " + size + " aside, and never deletes it: " +
-			"remove it once the cluster is healthy, unless records are missing",
+			`once the cluster is healthy, save missing records with "troupe log rescue", and remove it`,
 		Mend: "rm " + explain.ShellWord(path), Advice: true,
 	}
 }

@@ -70,6 +70,10 @@ func (n *Node) openDirectories(context.Context) error {
 		if damage := dir.JournalDamage(); damage != nil {
 			warnings = append(warnings, doctor.JournalWarning(f.path, damage, dir.Strays()))
 		}
+		if dir.ReplayPostponed() {
+			warnings = append(warnings, "the disk of "+f.path+" is too full to replay its journal, so some replicas there are offline: "+
+				"delete topics or other files, but not the journal; the broker then restarts by itself")
+		}
 		if i == 0 {
 			listed = listedDirectories(n.opts.FS, dir, found)
 			n.offline = offlineDirectories(found, listed)
@@ -81,7 +85,7 @@ func (n *Node) openDirectories(context.Context) error {
 			"mount its disk, or see \"troupe cluster replace-directory --help\"",
 			"dir", d.Path, "directory_id", d.DirectoryID)
 	}
-	if len(n.offline) > 0 {
+	if len(n.offline) > 0 || slices.ContainsFunc(n.dirs, (*storage.Dir).ReplayPostponed) {
 		n.tasks.Go(n.awaitDirectories)
 	}
 	return saveDirectories(n.opts.FS, n.dirs, slices.Concat(n.offline, listed)...)
@@ -190,8 +194,8 @@ func saveDirectories(fsys disk.FS, dirs []*storage.Dir, others ...savedDirectory
 	return writeJSON(fsys, name, next)
 }
 
-// DirectoryBackError ends a broker because an offline log directory is available again. The broker uses the directory after a
-// restart.
+// DirectoryBackError ends a broker because an offline log directory is available again, or because a directory has room for the
+// replay of its journal. The broker uses the directory after a restart.
 type DirectoryBackError struct{ Path string }
 
 func (e *DirectoryBackError) Error() string { return "log directory " + e.Path + " is available again" }
@@ -199,7 +203,8 @@ func (e *DirectoryBackError) Error() string { return "log directory " + e.Path +
 // directoryInterval is the time between two checks of the offline directories.
 const directoryInterval = 5 * time.Second
 
-// awaitDirectories ends the broker once an offline directory is no longer blank and no other process has locked it.
+// awaitDirectories ends the broker once an offline directory is no longer blank and no other process has locked it, or once a
+// postponed replay has room.
 func (n *Node) awaitDirectories() {
 	ticker := time.NewTicker(directoryInterval)
 	defer ticker.Stop()
@@ -215,6 +220,12 @@ func (n *Node) awaitDirectories() {
 			}
 			n.reportEnd(&DirectoryBackError{d.Path})
 			return
+		}
+		for _, d := range n.dirs {
+			if d.ReplayPostponed() && d.HasRoomForReplay() {
+				n.reportEnd(&DirectoryBackError{d.Path()})
+				return
+			}
 		}
 	}
 }

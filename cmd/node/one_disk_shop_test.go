@@ -65,8 +65,7 @@ func newShopFixture(t *testing.T) *shopFixture {
 		s := &shop{Cluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}}
 		c.Found()
 		s.reconnect()
-		s.createTopic("orders", map[string]string{"internal.segment.bytes": "2700", "index.interval.bytes": "200"}, 1, 2, 3)
-		s.createTopic("prices", map[string]string{"internal.segment.bytes": "400", "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"}, 1, 2, 3)
+		s.createShopTopics(1, 2, 3)
 		for _, leader := range []int32{1, 2, 1} {
 			s.write()
 			s.lead(leader)
@@ -85,6 +84,11 @@ func newShopFixture(t *testing.T) *shopFixture {
 		t.FailNow()
 	}
 	return f
+}
+
+func (s *shop) createShopTopics(replicas ...wire.BrokerID) {
+	s.createTopic("orders", map[string]string{"internal.segment.bytes": "2700", "index.interval.bytes": "200"}, replicas...)
+	s.createTopic("prices", map[string]string{"internal.segment.bytes": "400", "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0.01"}, replicas...)
 }
 
 // run calls do with a stopped shop that has the state of the fixture.
@@ -136,9 +140,11 @@ func (s *shop) allReady(ctx context.Context) (err error) {
 	return err
 }
 
-// reconnect replaces the clients by new ones, which begin at broker 3.
+func (s *shop) lastBroker() *virtual.Broker { return s.Brokers[min(len(s.Brokers), 3)-1] }
+
+// reconnect replaces the clients by new ones, which begin at broker 3, or at the only broker.
 func (s *shop) reconnect() {
-	s.client = s.Connect(s.Brokers[2])
+	s.client = s.Connect(s.lastBroker())
 	var err error
 	if s.producer, err = s.client.NewProducer(shopProducer...); err != nil {
 		s.T.Fatal(err)
@@ -165,10 +171,10 @@ func (s *shop) createTopic(name string, configs map[string]string, replicas ...w
 		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: key, Value: &value})
 	}
 	s.Await("create the topic "+name, func(ctx context.Context) error {
-		if err := s.Brokers[2].Ready(ctx); err != nil {
+		if err := s.lastBroker().Ready(ctx); err != nil {
 			return err
 		}
-		err := s.Brokers[2].Node().Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err
+		err := s.lastBroker().Node().Broker().CreateTopics(ctx, []wire.NewTopic{topic}, false)[0].Err
 		if errors.Is(err, wire.TopicAlreadyExists) { // an earlier attempt has created it
 			return nil
 		}

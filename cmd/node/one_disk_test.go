@@ -113,7 +113,8 @@ var fileDamages = []fileDamage{
 	}},
 	{"halved", eachFile(func(b []byte) []byte { return b[:len(b)/2] })},
 	{"flipped-in-middle", eachFile(func(b []byte) []byte { return flipBit(b, len(b)/2) })},
-	{"flipped-at-end", eachFile(func(b []byte) []byte { return flipBit(b, len(b)-2) })}, // in a checkpoint, the last offset grows
+	{"flipped-at-end", eachFile(func(b []byte) []byte { return flipBit(b, len(b)-2) })},
+	{"raised-offset", eachFile(raiseOffset)},
 	{"flipped-in-frame", func(files diskCopy, name string, _ diskHistory) {
 		if name == journal.RingFile {
 			files[name] = flipBit(files[name], 2*journal.BlockBytes)
@@ -137,6 +138,15 @@ func eachFile(change func([]byte) []byte) func(diskCopy, string, diskHistory) {
 func flipBit(b []byte, at int) []byte {
 	b = bytes.Clone(b)
 	b[at] ^= max(^b[at]&(b[at]+1), 1)
+	return b
+}
+
+// raiseOffset sets a bit in the first digit of the offset of orders, if b is a checkpoint.
+func raiseOffset(b []byte) []byte {
+	const entry = "\norders 0 "
+	if at := bytes.Index(b, []byte(entry)); at >= 0 {
+		return flipBit(b, at+len(entry))
+	}
 	return b
 }
 

@@ -25,12 +25,12 @@ func newLog() *cobra.Command {
 		Use:   "log",
 		Short: "Show and check segment files, without a broker",
 		Long: `Log has the commands that read the files of a log directory: segments, indexes, snapshots and checkpoints. They
-change nothing, and can run while a broker uses the directory.`,
+change nothing there, and can run while a broker uses the directory.`,
 		Example: `  troupe log dump troupe-data/access-log-0 --records
   troupe log verify troupe-data`,
 		GroupID: groupInspect,
 	}
-	cmd.AddCommand(newLogDump(), newLogVerify())
+	cmd.AddCommand(newLogDump(), newLogVerify(), newLogRescue())
 	return cmd
 }
 
@@ -281,8 +281,8 @@ prints the file and the offset of each damaged place.
 Verify reports a journal that is damaged, missing or older. It also names the records that are only in the journal, as
 after a power cut (with --json, on stderr). They are no damage.
 
-An unfinished write at the end of a log counts as damage too, although a broker repairs it at the next start. If a
-broker uses the directory, this may just be a write in progress.`,
+A crash interrupts writes that were not synced, and the next start removes their traces. These are no damage either.
+For a partition outside its log directory, verify cannot know what was synced, and reports them.`,
 		Example: `  troupe log verify troupe-data
   troupe log verify troupe-data/access-log-0 --json`,
 		Args: oneOrMore("PATH"),

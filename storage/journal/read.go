@@ -111,29 +111,42 @@ func (r *Reader) unbrokenEnd() (end Position, last bool) {
 
 // scan looks for a frame in each block, because a valid frame after an invalid one proves damage.
 func (r *Reader) scan() (newestSerial uint64, err error) {
-	window := make([]byte, min(windowBytes, r.shape.Bytes))
-	for place := int64(0); place < r.shape.Bytes; place += BlockBytes {
-		if place%windowBytes == 0 {
-			if _, err := r.readAt(window, BlockBytes+place); err != nil {
-				return 0, err
-			}
-		}
-		h := parseFrameHeader(window[place%windowBytes:])
+	err = r.eachBlock(func(place int64, h frameHeader) error {
 		ours := h.salt == r.shape.Salt && int64(h.start)%r.shape.Bytes == place
-		fits := h.length > frameHeaderBytes && h.length <= min(maxFrameBytes, r.shape.Bytes)
 		trimmed := h.start < r.Checkpoint.Tail && h.serial <= r.Checkpoint.Serial
-		if !ours || !fits || trimmed {
-			continue
+		if !ours || !r.fits(h) || trimmed {
+			return nil
 		}
 		switch _, err := r.read(h); {
 		case err == nil:
 			r.frames, newestSerial = append(r.frames, h), max(newestSerial, h.serial)
 		case !errors.Is(err, ErrInvalidFrame):
-			return 0, err
+			return err
+		}
+		return nil
+	})
+	slices.SortFunc(r.frames, func(a, b frameHeader) int { return cmp.Compare(a.start, b.start) })
+	return newestSerial, err
+}
+
+// eachBlock passes the beginning of each block of the ring to visit, as if it were the header of a frame.
+func (r *Reader) eachBlock(visit func(place int64, h frameHeader) error) error {
+	window := make([]byte, min(windowBytes, r.shape.Bytes))
+	for place := int64(0); place < r.shape.Bytes; place += BlockBytes {
+		if place%windowBytes == 0 {
+			if _, err := r.readAt(window, BlockBytes+place); err != nil {
+				return err
+			}
+		}
+		if err := visit(place, parseFrameHeader(window[place%windowBytes:])); err != nil {
+			return err
 		}
 	}
-	slices.SortFunc(r.frames, func(a, b frameHeader) int { return cmp.Compare(a.start, b.start) })
-	return newestSerial, nil
+	return nil
+}
+
+func (r *Reader) fits(h frameHeader) bool {
+	return h.length > frameHeaderBytes && h.length <= min(maxFrameBytes, r.shape.Bytes)
 }
 
 // ErrInvalidFrame is the error of Reader.Each if a frame has changed since Open.
