@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -90,6 +91,21 @@ func (c bootCheckpoint) encode() []byte {
 	return b.Bytes()
 }
 
+// bootSalt returns the salt for the changes of a boot checkpoint. It follows from the content, whose lines are in random order. So
+// the changes no longer count once any version has replaced the file.
+func bootSalt(content []byte) uint64 { return 1<<32 | uint64(crc32.Checksum(content, castagnoli)) }
+
+// addChanges adds the logs in the changes of the file with a path and a content. A lost change is safe: recovery then treats the log
+// as after a power cut.
+func (c bootCheckpoint) addChanges(fsys disk.FS, path string, content []byte) {
+	changes, _ := disk.ReadFile(fsys, path+changesSuffix, maxCheckpointBytes) // most directories have none
+	added := savedOffsets{offsets: offsetCheckpoint{}, salt: bootSalt(content)}
+	added.applyChanges(changes)
+	for name := range added.offsets {
+		c.logs[name] = true
+	}
+}
+
 // loadBootCheckpoint returns the logs that were recovered or created since the machine started, and whether the file is
 // missing. A missing file can mean that a write to the directory has failed: the broker then removes the file, because the
 // kernel may have dropped unsynced pages.
@@ -106,6 +122,7 @@ func (d *Dir) loadBootCheckpoint() (known bootCheckpoint, missing bool) {
 	case err != nil:
 		d.log.Warn("checkpoint is unreadable and will be rebuilt", "file", bootFile, "err", err)
 	case known.bootID != "" && known.bootID == d.boot:
+		known.addChanges(d.fsys, filepath.Join(d.path, bootFile), content)
 		return known, false
 	}
 	return blank, false

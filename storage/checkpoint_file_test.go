@@ -64,7 +64,7 @@ type meteredCheckpoint struct {
 
 func (m checkpointMeter) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
 	f, err := m.FS.OpenFile(name, flag, perm)
-	if err == nil && strings.Contains(name, "-offset-checkpoint") {
+	if err == nil && (strings.Contains(name, "-offset-checkpoint") || strings.Contains(name, bootFile)) {
 		f = meteredCheckpoint{f, m.bytes}
 	}
 	return f, err

@@ -131,11 +131,9 @@ func (d *Dir) writeCheckpoints() error {
 		d.due.Or(due)
 		return err
 	}
-	if due&dueBoots != 0 {
-		if err := writeFileAtomically(d.fsys, filepath.Join(d.path, bootFile), d.bootsContent(), disk.Durably); err != nil {
-			d.due.Or(due)
-			return err
-		}
+	if err := d.writeBoots(due); err != nil {
+		d.due.Or(due | dueBoots)
+		return err
 	}
 	if due&dueJournal != 0 {
 		if err := d.journal.writeCheckpoint(); err != nil {
@@ -173,6 +171,42 @@ func (d *Dir) removeBootCheckpoint() {
 // LostPages returns whether an earlier process has failed to write to the directory since the machine started. If so, the logs
 // may lack unsynced records, as after a power cut.
 func (d *Dir) LostPages() bool { return d.pagesLost }
+
+// noteRecovered makes the next write of the checkpoints add a partition to the boot checkpoint. The caller holds d.mu.
+func (d *Dir) noteRecovered(name partitionName) {
+	if d.unlisted == nil {
+		d.unlisted = offsetCheckpoint{}
+	}
+	d.unlisted[name] = 0
+	d.partitions[name].recovered = true
+}
+
+// writeBoots replaces the boot checkpoint if it is due. Otherwise it adds the logs of noteRecovered, to the changes if the file is large.
+func (d *Dir) writeBoots(due uint32) error {
+	d.mu.Lock()
+	added, large := d.unlisted, len(d.partitions) > smallCheckpoint
+	d.unlisted = nil
+	d.mu.Unlock()
+	switch {
+	case due&dueBoots != 0:
+	case len(added) == 0:
+		return nil
+	case d.boots.salt != 0 && !d.closing.Load():
+		return d.boots.append(added)
+	}
+	content, hadChanges := d.bootsContent(), d.boots.changesBytes > 0
+	d.boots = checkpointFile{dir: d, name: bootFile, bit: dueBoots, saved: offsetCheckpoint{}}
+	if err := writeFileAtomically(d.fsys, d.boots.path(), content, disk.Durably); err != nil {
+		return err
+	}
+	if large {
+		d.boots.salt = bootSalt(content)
+	}
+	if large || hadChanges {
+		d.removeAll(d.boots.path() + changesSuffix)
+	}
+	return nil
+}
 
 func (d *Dir) bootsContent() []byte {
 	d.mu.Lock()

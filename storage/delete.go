@@ -14,7 +14,7 @@ import (
 // goroutine, the keeper, removes the files later. Readers can still use the records that Log.Read has returned.
 func (d *Dir) DeleteLog(l *Log) error {
 	l.abandon()
-	if err := d.renameAway(l.ref.name(), deletedDirMark); err != nil {
+	if err := d.renameAway(l.ref.name(), deletedDirMark, l.Size() <= postponedLogBytes); err != nil {
 		err = l.wrap("delete", l.EndOffset(), err)
 		d.fail(err)
 		return err
@@ -36,7 +36,7 @@ func (d *Dir) RemoveLog(ref LogRef) error {
 		err = d.closeBefore(ref.name())
 	}
 	if err == nil {
-		err = d.renameAway(ref.name(), deletedDirMark)
+		err = d.renameAway(ref.name(), deletedDirMark, false)
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", ref, err)
@@ -56,7 +56,7 @@ func (d *Dir) MarkStray(ref LogRef) error {
 	if err := d.checkReplayed(ref.name()); err != nil { // the next replay would not find the log
 		return err
 	}
-	return d.renameAway(ref.name(), strayDirMark)
+	return d.renameAway(ref.name(), strayDirMark, false)
 }
 
 // MarkAllStray does the same as MarkStray for all partitions in the directory.
@@ -90,9 +90,11 @@ func uniqueName(name, mark string) string {
 	return name[:min(len(name), maxNameBytes-len(suffix))] + suffix
 }
 
-// renameAway renames a partition's directory to "topic-partition.<32 hex digits>MARK".
-func (d *Dir) renameAway(at partitionName, mark string) error {
+// renameAway renames a partition's directory to "topic-partition.<32 hex digits>MARK". If mayWait is set, the removal of the
+// directory may be postponed.
+func (d *Dir) renameAway(at partitionName, mark string, mayWait bool) error {
 	name := uniqueName(at.String(), mark)
+	waits := mayWait && strings.HasPrefix(name, at.String()+".") // keepMissing does not recognize a shortened name
 	d.mu.Lock()
 	if p := d.partitions[at]; mark == strayDirMark && p != nil && p.recovery > 0 {
 		// The topic id in the directory may be damaged. Then the next log of this name lacks these records.
@@ -101,13 +103,18 @@ func (d *Dir) renameAway(at partitionName, mark string) error {
 		delete(d.partitions, at)
 	}
 	d.mu.Unlock()
-	d.noteLowering(dueAll)
+	if !waits {
+		d.noteLowering(dueAll)
+	}
 	to := filepath.Join(d.path, name)
 	if err := d.fsys.Rename(filepath.Join(d.path, at.String()), to); err != nil {
 		return err
 	}
 	d.journal.settleDeleted(at.String())
-	if mark == deletedDirMark {
+	switch {
+	case waits:
+		d.postponeRemoval(at, to)
+	case mark == deletedDirMark:
 		d.keeper.remove(nil, to)
 	}
 	return nil

@@ -57,6 +57,8 @@ type Dir struct {
 	// next process may find the same value. Then no unsynced page was lost, unless a write failed. If the value is "", it is
 	// unknown whether unsynced pages were lost.
 	boot string
+	// boots writes the changes of the boot checkpoint.
+	boots checkpointFile
 	// pagesLost is set if a write of an earlier process has failed since the machine started: see Dir.LostPages.
 	pagesLost bool
 	// earlierRecovery has the recovery points that OpenDir has read; see also expectJournaled. It never changes afterwards.
@@ -72,6 +74,8 @@ type Dir struct {
 	mu             wire.DiskLock
 	identity       Identity
 	partitions     map[partitionName]*partitionState
+	removals       postponedRemovals
+	unlisted       offsetCheckpoint       // recovered logs that the boot checkpoint still lacks; see noteRecovered
 	recentlyClosed map[partitionName]bool // the keeper may still work on closed logs of these names
 }
 

@@ -142,9 +142,13 @@ func (k *keeper) maintain() (deleted []string) {
 	k.ticking.Lock()
 	defer k.ticking.Unlock()
 	d := k.dir
+	d.mu.Lock()
+	clear(d.recentlyClosed) // all work on these logs has ended; otherwise the names of deleted topics would stay for ever
+	d.mu.Unlock()
 	if d.checkSpace() {
 		d.resumeAppends()
 	}
+	d.handleError("sync", nil, d.checkRemovals())
 	if d.Err() != nil {
 		return nil
 	}

@@ -105,6 +105,7 @@ func (m *Move) complete() error {
 	m.to.mu.Lock()
 	m.to.partitions[name] = &partitionState{recovery: p.recovery, start: p.start, hw: p.hw, cleaned: p.cleaned, startAccepted: p.startAccepted}
 	m.to.mu.Unlock()
+	m.to.prepareName(name)
 	m.to.journal.mark(name.String()) // the log may have been here before
 	if err := m.to.saveLowering(m.to.noteLowering(dueStarts | dueRecovery | dueWatermarks | dueCleaned)); err != nil {
 		return err

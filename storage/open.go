@@ -105,6 +105,7 @@ func (d *Dir) ensurePartitionDir(l *Log) error {
 				return err
 			}
 		}
+		d.prepareName(l.ref.name())
 		err := d.saveLowering(d.lowerings.Load()) // a deleted log may have had the same name
 		if err == nil {
 			err = d.createPartitionDir(l.ref, l.path)
@@ -136,9 +137,9 @@ func (d *Dir) openFiles(l *Log) error {
 	d.mu.Lock()
 	p := d.partitions[name]
 	if p == nil {
-		p = &partitionState{recovered: true} // a new log has no data that an earlier power cut could have damaged
+		p = &partitionState{}
 		d.partitions[name] = p
-		d.due.Or(dueBoots)
+		d.noteRecovered(name) // a new log has no data that an earlier power cut could have damaged
 	}
 	known := *p
 	p.missing, p.doubted = false, false
@@ -164,8 +165,7 @@ func (d *Dir) openFiles(l *Log) error {
 	p.recovery = min(p.recovery, end)
 	d.noteChanged(l) // recovery may have corrected any of the offsets
 	if !p.recovered {
-		p.recovered = true
-		d.due.Or(dueBoots)
+		d.noteRecovered(name)
 	}
 	if known.start > end || known.recovery > end || known.cleaned > end {
 		p.lowering = d.noteLowering(dueStarts | dueRecovery | dueCleaned) // new records will get the checkpointed offsets
