@@ -63,8 +63,8 @@ func growthScenario() scenario {
 		flags: func(set *pflag.FlagSet) {
 			set.StringVar(&s.only, "only", "", "measure only the rows whose name matches this regular expression")
 			set.Float64Var(&s.scale, "scale", 1, "factor for all sizes")
-			set.DurationVar(&s.duration, "duration", 4*time.Second, "how long each event is repeated")
-			set.StringVar(&s.profiles, "profiles", "", "directory for a CPU profile of each row, from the first broker of the larger cluster; adds to its figures")
+			set.DurationVar(&s.duration, "duration", 3*time.Second, "how long each event is repeated")
+			set.StringVar(&s.profiles, "profiles", "", "directory for a CPU profile of each row beside 10 N; profiling adds to the figures")
 		},
 		run: s.run,
 	}

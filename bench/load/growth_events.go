@@ -64,8 +64,8 @@ func paced(interval time.Duration, do func(g *grown, n int) error) func(context.
 
 func idleSecond() growthEvent {
 	return growthEvent{name: "idle second", run: func(ctx context.Context, g *grown) (int, error) {
-		seconds := 4 * g.duration.Truncate(time.Second) // by default long enough for the samples of lag, which are taken every 15 s
-		return int(seconds/time.Second) + 1, testbed.Sleep(ctx, seconds+time.Second-afterEvents)
+		watch := max(5*g.duration.Truncate(time.Second), 2*time.Second) // by default 15 s, the time between two samples of lag
+		return int(watch / time.Second), testbed.Sleep(ctx, watch-afterEvents)
 	}}
 }
 
@@ -132,7 +132,7 @@ func fillPartitions(_ context.Context, g *grown) error {
 func partitionEvents() []growthEvent {
 	events := append([]growthEvent{idleSecond()}, metadataEvents()...)
 	return append(events,
-		growthEvent{name: "move a replica out of or into an ISR", run: paced(rarely/2, func(g *grown, n int) error { return g.reassign(1 + n%2) })},
+		growthEvent{name: "remove a replica from an ISR", run: paced(rarely, (*grown).removeFollower)},
 		growthEvent{name: "produce, 4 times a second", run: paced(rarely/4, produceOne)},
 		growthEvent{name: "produce, 500 times a second", run: paced(often, produceOne)},
 		growthEvent{name: "produce, and fetch in a session with all", prepare: beginSession, run: paced(often, produceAndFetch)},
@@ -278,7 +278,9 @@ func groupEvents() []growthEvent {
 }
 
 // fillProducers appends one batch of each producer to the same partition.
-func fillProducers(_ context.Context, g *grown) error { return g.inParallel(g.size, (*grown).produceAs) }
+func fillProducers(_ context.Context, g *grown) error {
+	return g.inParallel(g.size, (*grown).produceAs)
+}
 
 func fillTransactionalIDs(ctx context.Context, g *grown) error {
 	if err := g.call(&kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: "first", CoordinatorType: 1}); err != nil { // creates the internal topic

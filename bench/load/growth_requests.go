@@ -157,10 +157,11 @@ func (g *grown) configure(kind kmsg.ConfigResourceType, name, key, value string)
 	}}})
 }
 
-// reassign gives a partition of fillPartitions a number of replicas.
-func (g *grown) reassign(replicas int) error {
+// removeFollower reassigns the n-th partition of the last topic of fillPartitions to its leader alone.
+func (g *grown) removeFollower(n int) error {
+	partition := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: int32(n % topicPartitions), Replicas: g.brokerIDs()[:1]}
 	return g.call(&kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: patienceMillis, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
-		Topic: g.topics[0], Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: g.brokerIDs()[:replicas]}},
+		Topic: g.topics[len(g.topics)-1], Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{partition},
 	}}})
 }
 
