@@ -46,7 +46,7 @@ func chooseFeatures(seed uint64) features {
 		Transactions: on(), Groups: on(), Shares: on(), Compaction: on(), Retention: on(), Tiering: on(),
 		Backups: on(), Standby: on() && rng.IntN(2) == 0, Balancing: on(), NewProtocols: on(), JournalBlocks: pick(rng, 4, 8, 16, 64),
 		Registry: on(), Budget: virtual.Budget{Operations: pick[int64](rng, 300, 3000), Bytes: 16 << 20},
-		Bandwidth: pick[int64](rng, 1<<20, 100<<20), Files: pick(rng, 0, 0, 64),
+		Bandwidth: pick[int64](rng, 1<<20, 100<<20),
 	}
 	if len(f.topics()) < 3 {
 		f.Disks = 1 // only a disk with several logs gets a journal

@@ -55,7 +55,7 @@ func (l *load) watchOffsets() {
 		found, err := kadm.NewClient(c).FetchOffsets(l.reading, consumerGroup)
 		for place, want := range before {
 			if got, _ := found.Lookup(place.Topic, place.Partition); err == nil && got.Err == nil && got.At < want {
-				l.T.Errorf("%s safety: offset of the group in %s = %d, want at least the acknowledged %d", clock(), place, got.At, want)
+				l.T.Errorf("%s safety: offset of the group in %s = %d, want at least the acknowledged %d; all are %v", clock(), place, got.At, want, found)
 				return
 			}
 		}
