@@ -120,7 +120,7 @@ func (l *Log) write(cfg *LogConfig, batches []byte, next wire.Offset) error {
 	switch {
 	case !taken:
 		f.Release()
-	case l.dir.files.atLimit():
+	case l.dir.syncer.volume == nil && l.dir.files.atLimit():
 		l.dir.syncer.request(l) // too many files are open, and this one can be closed only after a sync
 	}
 	l.stamp(s, batches)

@@ -3,6 +3,7 @@ package storage
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/storage/journal"
 )
@@ -33,6 +34,8 @@ type sharedJournal struct {
 	// keepsRing is set until the ring of an earlier process is set aside. keeper.ticking guards it.
 	keepsRing bool
 
+	resumption resumption
+
 	mu        sync.Mutex // locked after Dir.mu and Log.mu
 	accepting bool       // the ring takes entries
 	buffer    journal.Buffer
@@ -54,6 +57,7 @@ type logEntries struct {
 func newSharedJournal(d *Dir) *sharedJournal {
 	return &sharedJournal{
 		dir: d, added: make(chan struct{}, 1), wake: make(chan struct{}, 1), settled: make(chan struct{}, 1), logs: map[string]*logEntries{},
+		resumption: newResumption(),
 	}
 }
 
@@ -62,6 +66,7 @@ func newSharedJournal(d *Dir) *sharedJournal {
 func (d *Dir) AllowJournal() {
 	if d.cfg.JournalBytes > 0 && !d.journal.allowed.Swap(true) {
 		notify(d.journal.wake)
+		time.AfterFunc(resumePatience, d.journal.resumption.end)
 	}
 }
 

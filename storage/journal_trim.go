@@ -47,18 +47,21 @@ func (t *trimmer) step() error {
 	if err := d.Err(); err != nil || !j.allowed.Load() {
 		return err
 	}
+	resumes := j.resumption.isDue(d)
+	defer j.resumption.end()
 	j.mu.Lock()
 	accepting, head, used, wanted := j.accepting, j.next.Head, j.buffer.Used(), j.demand.wantsRing(d.cfg.JournalBytes)
 	j.mu.Unlock()
 	since := d.cfg.Now().Sub(t.trimmed).Abs()
 	switch {
 	case t.committer == nil:
-		if err := t.upgradeFormat(); err != nil || !wanted {
+		if err := t.upgradeFormat(); err != nil || !wanted && !resumes {
 			return err
 		}
 		t.lap = lap{head, d.cfg.Now()}
 		return t.begin()
 	case !accepting || !d.Writable() || t.lap.age(head, d.cfg.JournalBytes, d.cfg.Now()) >= longestLap:
+		d.removeAll(filepath.Join(d.path, busyFile))
 		return t.end()
 	case used >= d.cfg.JournalBytes/2 || used > 0 && (since >= trimAfter || t.needsFiles()):
 		return t.trim(head, since)
@@ -89,9 +92,12 @@ func (t *trimmer) upgradeFormat() error {
 	return d.replaceIdentity(id)
 }
 
-// begin creates a ring, if the disk has ample room.
+// begin creates a ring, if the disk has ample room. It never overwrites the ring of an earlier process, which may have the only copy of records.
 func (t *trimmer) begin() error {
 	d := t.dir
+	if d.ReplayPostponed() || !d.isLoweringSaved(t.journal.ending) {
+		return nil
+	}
 	if hasRoom := d.CheckRoomFor(4*d.cfg.JournalBytes) == nil; !hasRoom {
 		return nil
 	}
@@ -109,6 +115,7 @@ func (t *trimmer) begin() error {
 	err = t.save(func(c *journal.Checkpoint) { c.Shape = ring.Shape })
 	t.journal.setAccepting(err == nil) // after an error the checkpoint may name the ring, so the next step ends it in order
 	go t.committer.run()
+	_ = writeFileAtomically(d.fsys, filepath.Join(d.path, busyFile), nil, disk.NotDurably) // without it, the next ring only comes later
 	return err
 }
 

@@ -182,7 +182,12 @@ func (d *Dir) openFiles(l *Log) error {
 // OpenLogAsync calls OpenLog on another goroutine, which then passes the result to done. If the directory is closing,
 // OpenLogAsync itself calls done with an error. At most OpenConcurrency logs are opened at the same time.
 func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
-	queued := d.opener.do(func() { done(d.OpenLog(ref, cfg)) })
+	queued := d.opener.do(func() {
+		if cfg.Salvage && d.journal.allowed.Load() {
+			<-d.journal.resumption.ended
+		}
+		done(d.OpenLog(ref, cfg))
+	})
 	if !queued {
 		done(nil, wire.Errorf(wire.KafkaStorageError, "log directory %s is closing", d.path))
 	}
