@@ -95,9 +95,9 @@ func TestFullLinkGrantsNoRoomUntilItHasDrained(t *testing.T) {
 func TestPieceWithoutAnswerDoesNotBlockOtherLogs(t *testing.T) {
 	testRooms(t, func(rt *roomTest) {
 		rt.reserve(3, false)
-		time.Sleep(roomPatience - 1)
+		time.Sleep(roomPatience - time.Nanosecond)
 		rt.expect("before the limit", 0, 1)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		rt.expect("at the limit", 2)
 	})
 }
