@@ -28,8 +28,8 @@ import (
 // Above the recovery point, recovery takes the epochs from the batches. Epochs never fall in an intact log, so recovery notices
 // most damaged epochs by their order.
 
-// epochSumFile has the checksum of the epoch file. It is not synced. A power cut can lose it, and older releases do not
-// write it.
+// epochSumFile has the checksum of the epoch file. It is usually not synced. A power cut can lose it, and older releases
+// do not write it.
 const epochSumFile = "leader-epoch-checksum"
 
 func encodeEpochSum(epochs []byte) []byte {
@@ -38,8 +38,15 @@ func encodeEpochSum(epochs []byte) []byte {
 
 // saveEpochSum saves the checksum of the epoch file. If the disk is full, the next process compares the epochs with the
 // batches instead.
+//
+// If the log starts inside a segment, the file is synced. The names of the segments do not show such a start, so recovery needs the
+// epoch file if the checkpoint is damaged. Otherwise deleted records would be readable again.
 func (l *Log) saveEpochSum(epochs []byte) error {
-	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochSumFile), encodeEpochSum(epochs), disk.NotDurably)
+	l.mu.RLock()
+	start := l.StartOffset()
+	synced := start > l.segments[l.segmentIndex(start)].base
+	l.mu.RUnlock()
+	err := writeFileAtomically(l.dir.fsys, filepath.Join(l.path, epochSumFile), encodeEpochSum(epochs), synced)
 	if isTemporary(err) {
 		return nil
 	}

@@ -77,7 +77,7 @@ func TestJournalOverrulesWrongBitsInOtherFiles(t *testing.T) {
 		},
 		"log start": func(w *world) {
 			w.change("data/log-start-offset-checkpoint", "a 0 1\n", "a 0 3\n")
-			w.must(w.disk.RemoveAll("data/a-0/leader-epoch-checksum")) // it is not synced
+			w.must(w.disk.RemoveAll("data/a-0/leader-epoch-checksum")) // so the epoch file cannot overrule the checkpoint
 		},
 		"topic id": func(w *world) {
 			w.change("data/a-0/partition.metadata", "topic_id: Y", "topic_id: X")
@@ -98,6 +98,18 @@ func TestJournalOverrulesWrongBitsInOtherFiles(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDeletedRecordsStayDeletedAfterPowerCutAndLossOfCheckpoint(t *testing.T) {
+	playStory(t, func(w *world) {
+		liveEntries(w)
+		w.deleteRecords("a", 1)
+		w.tick()
+		w.powerCut()
+		w.lose("data/log-start-offset-checkpoint")
+		w.start()
+		w.expect(w.logs["a"].StartOffset() == 1, "log start = %d, want 1", w.logs["a"].StartOffset())
+	})
 }
 
 func TestJournalIsKeptIfRecordHasNoPlaceInItsLog(t *testing.T) {
