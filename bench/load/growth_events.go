@@ -126,7 +126,10 @@ func fillPartitions(_ context.Context, g *grown) error {
 	for n := range max(g.size/topicPartitions, 1) {
 		g.topics = append(g.topics, fmt.Sprint("orders.region.events-", n))
 	}
-	return g.createTopics(topicPartitions, g.topics...)
+	if err := g.createTopics(topicPartitions, g.topics...); err != nil {
+		return err
+	}
+	return produceOne(g, 0) // the first record of a directory creates its checkpoints
 }
 
 func partitionEvents() []growthEvent {
