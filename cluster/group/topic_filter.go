@@ -5,31 +5,34 @@ import (
 	"math"
 )
 
-// TopicFilter is a set of topic names of a fixed size. Names can share a bit, so the set may seem to have a name that was never added.
-// A coordinator compares the filter of a group with that of the changed topics, and leaves the group alone if they do not overlap.
+// TopicFilter is a set of topic names of a fixed size. Each name has a bit in each half of the filter. Names can share bits, so the set may
+// seem to have a name that was never added. A coordinator compares the filter of a group with that of the changed topics, and leaves
+// the group alone if they do not overlap.
 type TopicFilter [4]uint64
 
-// aclBit is the bit of a TopicFilter that belongs to no name.
-const aclBit = 0
+const (
+	halfBits = 128
+	aclBit   = 0 // belongs to no name, in both halves
+)
 
 // Add adds the name of a topic.
 func (f *TopicFilter) Add(name string) {
-	f.set(1 + crc32.ChecksumIEEE([]byte(name))%uint32(64*len(f)-1))
+	sum := crc32.ChecksumIEEE([]byte(name))
+	f.set(1+sum%(halfBits-1), 1+sum/(halfBits-1)%(halfBits-1))
 }
 
 // AddACLs adds the ACLs, which decide what a pattern selects.
-func (f *TopicFilter) AddACLs() { f.set(aclBit) }
+func (f *TopicFilter) AddACLs() { f.set(aclBit, aclBit) }
 
-func (f *TopicFilter) set(bit uint32) { f[bit/64] |= 1 << (bit % 64) }
+func (f *TopicFilter) set(first, second uint32) {
+	for _, bit := range [...]uint32{first, halfBits + second} {
+		f[bit/64] |= 1 << (bit % 64)
+	}
+}
 
 // Overlaps reports whether two filters may have a name in common.
 func (f *TopicFilter) Overlaps(other *TopicFilter) bool {
-	for i := range f {
-		if f[i]&other[i] != 0 {
-			return true
-		}
-	}
-	return false
+	return f[0]&other[0]|f[1]&other[1] != 0 && f[2]&other[2]|f[3]&other[3] != 0
 }
 
 // Topics returns the topics for whose changes the group needs a call of TopicsChanged. The result may also have topics that the group
