@@ -14,11 +14,22 @@ import (
 // OverdueAfter is the time after which an unfinished disk operation is overdue. A disk that hangs returns no error, and
 // may hang for one file only. So a directory lists all its operations while they run (watched_fs.go).
 //
-// A healthy disk can need any time for a large operation: a sync of the whole volume, or of more than largeSyncBytes. Its time
-// begins anew whenever another sync succeeds. If only a large sync is stuck, the disk counts as slow (sync_time.go).
+// A healthy disk can need longer for a large operation: a sync of the whole volume, or of more than largeSyncBytes. Such a sync gets further
+// time for its size, as long as other syncs succeed meanwhile.
 const OverdueAfter = 10 * time.Second
 
-const largeSyncBytes = 1 << 20
+const (
+	largeSyncBytes = 1 << 20
+	// slowestSyncBytes is the share of one file in each second of a slow disk that syncs syncConcurrency files.
+	slowestSyncBytes   = 256 << 10
+	longestFurtherTime = 2 * time.Minute
+)
+
+// furtherTime returns the further time for a sync of some bytes.
+func furtherTime(bytes int64) time.Duration {
+	seconds := max(bytes-largeSyncBytes, 0) / slowestSyncBytes
+	return min(time.Duration(seconds)*time.Second, longestFurtherTime)
+}
 
 // Operation is a call to the file system.
 type Operation struct {
@@ -54,8 +65,9 @@ func (d *Dir) FS() disk.FS { return d.fsys }
 // operations has the running operations of a directory. They are spread over several lists, so that goroutines rarely wait
 // for each other.
 type operations struct {
-	lists  [16]operationList
-	synced atomic.Int64 // number of syncs that have succeeded
+	lists       [16]operationList
+	synced      atomic.Int64 // number of syncs that have succeeded
+	volumeSyncs atomic.Int64 // number of syncs of the whole volume that have begun
 }
 
 type operationList struct {
@@ -68,9 +80,9 @@ type operationList struct {
 type operationSlot struct {
 	Operation
 
-	large  bool      // see OverdueAfter
-	seen   time.Time // when oldest first saw the operation, or last saw progress beside a large one; or zero
-	synced int64     // operations.synced at that time
+	further time.Duration // see OverdueAfter
+	seen    time.Time     // when oldest first saw the operation, or zero; progress moves it on by up to the further time
+	synced  int64         // operations.synced when oldest last saw the operation
 }
 
 // runningOperation is the place of an operation in the lists.
@@ -85,8 +97,8 @@ func (all *operations) begin(verb, name string) runningOperation {
 }
 
 // sync lists a sync while it runs.
-func (all *operations) sync(name string, large bool, do func() error) error {
-	defer all.add(operationSlot{Operation: Operation{"sync", name}, large: large}).end()
+func (all *operations) sync(name string, further time.Duration, do func() error) error {
+	defer all.add(operationSlot{Operation: Operation{"sync", name}, further: further}).end()
 	err := do()
 	if err == nil {
 		all.synced.Add(1)
@@ -119,16 +131,24 @@ func (all *operations) oldest(now time.Time) (op Operation, age time.Duration) {
 		l := &all.lists[i]
 		l.mu.Lock()
 		for j := range l.slots {
-			switch s := &l.slots[j]; {
-			case s.Verb == "":
-			case s.seen.IsZero(), s.large && s.synced != synced:
-				s.seen = now
-				s.synced = synced
-			case now.Sub(s.seen) > age:
+			if s := &l.slots[j]; s.Verb != "" && s.look(synced, now) > age {
 				op, age = s.Operation, now.Sub(s.seen)
 			}
 		}
 		l.mu.Unlock()
 	}
 	return op, age
+}
+
+// look returns the age of an operation. If other syncs have succeeded since the last look, the time until now comes out of the further time.
+func (s *operationSlot) look(synced int64, now time.Time) time.Duration {
+	if s.seen.IsZero() {
+		s.seen = now
+	} else if s.synced != synced {
+		granted := min(now.Sub(s.seen), s.further)
+		s.seen = s.seen.Add(granted)
+		s.further -= granted
+	}
+	s.synced = synced
+	return now.Sub(s.seen)
 }

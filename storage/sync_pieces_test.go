@@ -97,8 +97,12 @@ func TestRoundOfSlowDiskAnswersItsLogsPieceByPiece(t *testing.T) {
 	})
 }
 
-func TestLargeSyncIsOverdueOnlyWithoutOtherProgress(t *testing.T) {
-	for bytes, large := range map[int]bool{largeSyncBytes: false, largeSyncBytes + 1: true} {
+func TestLargeSyncGetsFurtherTimeOnlyWhileOtherSyncsSucceed(t *testing.T) {
+	for _, c := range []struct {
+		bytes  int
+		probes bool
+		want   time.Duration
+	}{{largeSyncBytes, true, OverdueAfter}, {4 << 20, false, OverdueAfter}, {4 << 20, true, OverdueAfter + 12*time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
 			below := faultfs.New(crashfs.New())
 			fsys := watchedFS{below: below, running: new(operations)}
@@ -109,19 +113,18 @@ func TestLargeSyncIsOverdueOnlyWithoutOtherProgress(t *testing.T) {
 			}
 			gate := below.HoldCalls(faultfs.Base("stuck*"), faultfs.Sync)
 			var writer sync.WaitGroup
-			writer.Go(func() { write("/stuck", bytes) })
+			writer.Go(func() { write("/stuck", c.bytes) })
 			defer writer.Wait()
 			defer gate.Release()
 			<-gate.Arrived()
-			fsys.running.oldest(time.Now())
-			time.Sleep(OverdueAfter)
-			write("/probe", 1)
-			if _, age := fsys.running.oldest(time.Now()); age >= OverdueAfter == large {
-				t.Errorf("age of a sync of %d bytes after another sync = %v, want it overdue = %t", bytes, age, !large)
+			began := time.Now()
+			for _, age := fsys.running.oldest(began); age < OverdueAfter; _, age = fsys.running.oldest(time.Now()) {
+				if time.Sleep(time.Second); c.probes {
+					write("/probe", 1)
+				}
 			}
-			time.Sleep(OverdueAfter)
-			if _, age := fsys.running.oldest(time.Now()); age < OverdueAfter {
-				t.Errorf("age of a sync of %d bytes without any progress = %v, want it overdue", bytes, age)
+			if got := time.Since(began); got != c.want {
+				t.Errorf("%+v: the sync is overdue after %v", c, got)
 			}
 		})
 	}

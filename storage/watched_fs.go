@@ -128,14 +128,18 @@ type watchedVolume struct {
 	name    string
 }
 
-func (w *watchedVolume) Sync() error { return w.running.sync(w.name, true, w.Volume.Sync) }
+func (w *watchedVolume) Sync() error {
+	w.running.volumeSyncs.Add(1)
+	return w.running.sync(w.name, longestFurtherTime, w.Volume.Sync)
+}
 
 // watchedFile is a File of a watchedFS.
 type watchedFile struct {
-	below    disk.File
-	running  *operations
-	name     string
-	unsynced atomic.Int64 // bytes written since the last sync began
+	below       disk.File
+	running     *operations
+	name        string
+	unsynced    atomic.Int64 // bytes written since the last sync of the file or its volume began
+	volumeSyncs atomic.Int64 // operations.volumeSyncs at the last write
 }
 
 func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
@@ -145,6 +149,9 @@ func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 
 func (w *watchedFile) WriteAt(p []byte, at int64) (int, error) {
 	defer w.running.begin("write", w.name).end()
+	if n := w.running.volumeSyncs.Load(); w.volumeSyncs.Swap(n) != n {
+		w.unsynced.Store(0)
+	}
 	w.unsynced.Add(int64(len(p)))
 	return w.below.WriteAt(p, at)
 }
@@ -160,7 +167,7 @@ func (w *watchedFile) Truncate(size int64) error {
 }
 
 func (w *watchedFile) Sync() error {
-	return w.running.sync(w.name, w.unsynced.Swap(0) > largeSyncBytes, w.below.Sync)
+	return w.running.sync(w.name, furtherTime(w.unsynced.Swap(0)), w.below.Sync)
 }
 
 func (w *watchedFile) Size() (int64, error) {

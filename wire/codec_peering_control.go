@@ -73,8 +73,7 @@ func (m *HeartbeatReply) fields(c *codec) {
 }
 
 func (m *DiskTimes) fields(c *codec) {
-	c.millis(&m.Wait, &m.Step)
-	c.bool(&m.Stuck)
+	c.millis(&m.Wait, &m.Step, &m.Oldest)
 }
 
 func (m *Hint) fields(c *codec) {

@@ -245,9 +245,9 @@ type Heartbeat struct {
 
 // DiskTimes says how quickly a disk works.
 type DiskTimes struct {
-	Wait  time.Duration // time until the disk has synced all records that wait
-	Step  time.Duration // time for one bounded piece of that work
-	Stuck bool          // an operation has been running for seconds
+	Wait   time.Duration // time until the disk has synced all records that wait
+	Step   time.Duration // time for one bounded piece of that work
+	Oldest time.Duration // age of the oldest running operation
 }
 
 // HeartbeatReply answers a Heartbeat.
@@ -262,7 +262,7 @@ type HeartbeatReply struct {
 	MayStop    bool // the broker is shutting down, and leads no partition that another replica could take over now
 	// Applied is the index of the controller's image. It is 0 if the sender is not the controller, or has an older version.
 	Applied uint64
-	// PeerDisks describes the other brokers that are alive. It has the medians of their times, and is stuck if all of them are.
+	// PeerDisks describes the other brokers that are alive. It has the medians of their times, and the lowest Oldest.
 	PeerDisks DiskTimes
 }
 

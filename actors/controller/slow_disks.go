@@ -36,9 +36,9 @@ func (m *membershipActor) judgeDisks(beat *wire.Heartbeat) {
 		m.noteVerdict(i, m.slow.verdicts[i].After(signs, m.slow.peers, m.disks.maxLag, now), op)
 		beat.Disks.Wait = max(beat.Disks.Wait, signs.Wait)
 		beat.Disks.Step = max(beat.Disks.Step, signs.Step)
-		beat.Disks.Stuck = beat.Disks.Stuck || signs.Stuck()
+		beat.Disks.Oldest = max(beat.Disks.Oldest, signs.Oldest)
 	}
-	beat.DiskHealthy = m.disks.healthy(now) || m.slow.peers.AllStuck(now)
+	beat.DiskHealthy = m.disks.healthy(now) || m.slow.peers.StuckAlike(beat.Disks.Oldest, now)
 }
 
 // noteVerdict stores the next verdict about a disk. It logs a change, and makes its report due.

@@ -54,8 +54,9 @@ func (r *replicaActor) catchUp(s *stream) {
 		}
 		return
 	}
-	// A throttle has its own rate, and a follower that gives way holds its acknowledgements back. Neither suits the lane of recovery.
-	s.room = s.link.reserve(r.self, s, awaited || throttled || s.yields)
+	// A throttle has its own rate. And a follower that holds its acknowledgements back, or sends none, would block the lane of recovery.
+	ownPace := throttled || s.yields || s.unanswered
+	s.room = s.link.reserve(r.self, s, awaited || ownPace)
 }
 
 // onRoom reads the piece for which the link has granted room.

@@ -40,13 +40,14 @@ type linkRoom struct {
 	appended atomic.Int64  // bytes that producers have appended to logs whose follower is out of sync
 	drains   atomic.Uint64 // number of times that the full link has reported room
 
-	mu          sync.Mutex
-	awaited     lane
-	recovery    lane
-	window      replica.Window
-	blocked     []*actor.PID // leaders that have found the link full
-	expiring    bool         // a timer will call expire
-	congestedAt time.Time    // see isCongested
+	mu       sync.Mutex
+	awaited  lane
+	recovery lane
+	window   replica.Window
+	blocked  []*actor.PID  // leaders that have found the link full
+	expiring bool          // a timer will call expire
+	lag      time.Duration // see delay
+	lagAt    time.Time
 }
 
 type lane struct {
@@ -157,18 +158,25 @@ func (l *linkRoom) expire() {
 	l.grant()
 }
 
-// isCongested returns whether this call or a recent one has found records waiting for the link. Links that were overloaded together do
-// not become empty at the same moment.
-func (l *linkRoom) isCongested() bool {
-	const memory = 5 * time.Second
+// delay returns the longest lag that leaders have recently had while records waited for the link. The caller passes its own lag. Links
+// that were overloaded together do not become empty at the same moment, so a lag counts for some seconds.
+func (l *linkRoom) delay(lag time.Duration) time.Duration {
+	const (
+		memory  = 5 * time.Second
+		longest = 30 * time.Second // a lag with another cause must not excuse itself for ever on a busy link
+	)
 	queued, _ := l.sys.Remotes.Links.Queued(l.broker)
 	now := l.sys.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if queued >= replica.MaxPieceBytes {
-		l.congestedAt = now
+	if now.Sub(l.lagAt) >= memory {
+		l.lag = 0
 	}
-	return now.Sub(l.congestedAt) < memory
+	if queued >= replica.MaxPieceBytes && lag >= l.lag {
+		l.lag = min(lag, longest)
+		l.lagAt = now
+	}
+	return l.lag
 }
 
 // isAwaited returns whether the room is in the lane of awaited pieces.

@@ -39,6 +39,8 @@ type stream struct {
 	reading bool         // the piece is being read, or is unsent
 	unsent  *catchUpRead // the piece, if it has found the link full
 	atEnd   bool         // the last piece has reached the end that the log had then
+	// unanswered means that the follower has not acknowledged a piece in the lane of recovery, nor any later one. Its disk may be full.
+	unanswered bool
 
 	announceAt time.Time // when to send an Append without batches; zero after each Append
 
@@ -149,6 +151,7 @@ func (s *stream) stopWaiting() {
 func (s *stream) restart() {
 	for _, sent := range s.sent {
 		sent.room.release(true)
+		s.unanswered = s.unanswered || sent.room != nil
 	}
 	if s.unsent != nil {
 		s.unsent.buffer.Release()
@@ -233,6 +236,7 @@ func (r *replicaActor) onAppended(m *wire.Appended) {
 		for done < len(s.sent) && s.sent[done].end <= m.LogEndOffset {
 			s.inFlight -= s.sent[done].bytes
 			s.sent[done].room.release(true)
+			s.unanswered = false
 			done++
 		}
 		if s.sent = s.sent[done:]; len(s.sent) == 0 {
@@ -313,24 +317,25 @@ func (r *replicaActor) excuseFollowers(wait time.Duration) {
 	if r.log.Config().Fsync {
 		wait = max(wait, r.log.Dir().Speed().Wait)
 	}
-	if r.areLinksCongested() {
-		wait = max(wait, r.leader.Lag(r.sys.Now()))
-	}
+	wait = max(wait, r.commonLinkDelay())
 	if wait >= noticeable {
 		r.leader.Excuse(wait)
 	}
 }
 
-// areLinksCongested returns whether records wait for the links to all followers in the ISR. One link alone does not show that its
-// follower is not the cause.
-func (r *replicaActor) areLinksCongested() bool {
-	isr, congested := r.leader.ISR(), 0
+// commonLinkDelay returns the delay of the quickest link to a follower in the ISR. One link alone does not show that its follower is
+// not the cause.
+func (r *replicaActor) commonLinkDelay() time.Duration {
+	var delays []time.Duration
 	for _, s := range r.streams.all {
-		if slices.Contains(isr, s.broker) && s.link.isCongested() {
-			congested++
+		if slices.Contains(r.leader.ISR(), s.broker) {
+			delays = append(delays, s.link.delay(r.leader.Lag(s.broker, r.sys.Now())))
 		}
 	}
-	return congested >= max(2, len(isr)-1)
+	if len(delays) < 2 {
+		return 0
+	}
+	return slices.Min(delays)
 }
 
 func (r *replicaActor) onAnnounceTick(msg *announceTick) {

@@ -36,25 +36,26 @@ type DiskSigns struct {
 	Overdue           bool          // that operation has run for too long
 }
 
-// Stuck reports whether an operation has been running for seconds.
-func (s DiskSigns) Stuck() bool { return s.Oldest >= stuckAfter }
-
 // PeerDisks is what a broker knows about the disks of the other brokers.
 type PeerDisks struct {
 	times   wire.DiskTimes
-	stuckAt time.Time // when all of them were last stuck
+	stuck   time.Duration // for how long all of them were last stuck
+	stuckAt time.Time
 }
 
 // Answered applies the controller's reply to a heartbeat.
 func (p *PeerDisks) Answered(m *wire.HeartbeatReply, now time.Time) {
 	p.times = m.PeerDisks
-	if m.PeerDisks.Stuck {
+	if p.times.Oldest >= stuckAfter {
+		p.stuck = p.times.Oldest
 		p.stuckAt = now
 	}
 }
 
-// AllStuck reports whether each other broker has a disk that is stuck.
-func (p PeerDisks) AllStuck(now time.Time) bool { return now.Sub(p.stuckAt) < stuckMemory }
+// StuckAlike reports whether each other broker has an operation that is stuck for about as long as one with the given age.
+func (p PeerDisks) StuckAlike(age time.Duration, now time.Time) bool {
+	return now.Sub(p.stuckAt) < stuckMemory && age < slowerThanPeers*p.stuck
+}
 
 // DiskVerdict says whether other brokers should take over from a disk. The zero value is that of a healthy disk.
 type DiskVerdict struct {
@@ -79,23 +80,22 @@ func (v DiskVerdict) After(signs DiskSigns, peers PeerDisks, maxLag time.Duratio
 	}
 	v.Slow = signs.SlowAt.Sub(signs.SlowSince) > maxLag && signs.SlowAt.Sub(v.alikeAt) > maxLag
 
-	if signs.Stuck() {
+	if signs.Oldest >= stuckAfter {
 		v.stuckAt = now
 	}
 	stillHung := v.Hung && now.Sub(v.stuckAt) < stuckMemory
-	v.Hung = stillHung || signs.Overdue && !peers.AllStuck(now)
+	v.Hung = (signs.Overdue || stillHung) && !peers.StuckAlike(signs.Oldest, now)
 	return v
 }
 
 // disksBeside returns HeartbeatReply.PeerDisks for a broker.
 func (l *Liveness) disksBeside(id wire.BrokerID, now time.Time) wire.DiskTimes {
-	var waits, steps []time.Duration
-	stuck := true
+	var waits, steps, oldest []time.Duration
 	for other, s := range l.sessions {
 		if other != id && !s.fenced && !l.Silent(other, now) {
 			waits = append(waits, s.disks.Wait)
 			steps = append(steps, s.disks.Step)
-			stuck = stuck && s.disks.Stuck
+			oldest = append(oldest, s.disks.Oldest)
 		}
 	}
 	if len(waits) == 0 {
@@ -103,5 +103,5 @@ func (l *Liveness) disksBeside(id wire.BrokerID, now time.Time) wire.DiskTimes {
 	}
 	slices.Sort(waits)
 	slices.Sort(steps)
-	return wire.DiskTimes{Wait: waits[len(waits)/2], Step: steps[len(steps)/2], Stuck: stuck}
+	return wire.DiskTimes{Wait: waits[len(waits)/2], Step: steps[len(steps)/2], Oldest: slices.Min(oldest)}
 }

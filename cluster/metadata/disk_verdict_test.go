@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -61,11 +62,13 @@ func TestDiskHangsUnlessAllDisksAreStuck(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
 		operation, until, peersUntil time.Duration // each operation takes the same time, until the fault ends
+		peersOldest                  time.Duration // 0: the operations of the peers do not end
 		want                         [2]int
 	}{
 		"one stuck operation":       {operation: time.Hour, until: 20 * s, want: [2]int{10, 22}},
 		"each operation is overdue": {operation: 11 * s, until: 43 * s, want: [2]int{10, 45}},
 		"operations of 9 s":         {operation: 9 * s, until: time.Hour},
+		"overloaded peers":          {operation: time.Hour, until: time.Hour, peersUntil: time.Hour, peersOldest: 3 * s, want: [2]int{10, 60}},
 		"all recover together":      {operation: time.Hour, until: 32 * s, peersUntil: 30 * s},
 		"only the peers recover":    {operation: time.Hour, until: time.Hour, peersUntil: 30 * s, want: [2]int{33, 60}},
 	} {
@@ -74,7 +77,10 @@ func TestDiskHangsUnlessAllDisksAreStuck(t *testing.T) {
 				signs.Oldest = age % c.operation
 				signs.Overdue = signs.Oldest >= 10*s
 			}
-			return signs, wire.DiskTimes{Wait: time.Minute, Stuck: age <= c.peersUntil}
+			if age <= c.peersUntil {
+				peers.Oldest = min(age, cmp.Or(c.peersOldest, age))
+			}
+			return signs, peers
 		}, func(v DiskVerdict) bool { return v.Hung })
 		if got != c.want {
 			t.Errorf("%s: first and last second of the verdict = %v, want %v", name, got, c.want)
@@ -84,22 +90,19 @@ func TestDiskHangsUnlessAllDisksAreStuck(t *testing.T) {
 
 func TestHeartbeatReplyDescribesDisksOfOtherLiveBrokers(t *testing.T) {
 	w := newWatch(t, 5)
-	beat := func(id wire.BrokerID, seconds time.Duration, stuck bool) wire.DiskTimes {
+	beat := func(id wire.BrokerID, seconds time.Duration) wire.DiskTimes {
 		m := w.healthy(id)
-		m.Disks = wire.DiskTimes{Wait: seconds * time.Second, Step: seconds * time.Millisecond, Stuck: stuck}
+		m.Disks = wire.DiskTimes{Wait: seconds * time.Second, Step: seconds * time.Millisecond, Oldest: seconds * time.Minute}
 		return w.heartbeat(m).PeerDisks
 	}
-	if got := beat(5, 50, false); got != (wire.DiskTimes{}) {
+	if got := beat(5, 50); got != (wire.DiskTimes{}) {
 		t.Errorf("peers of the first broker that is heard = %+v, want none", got)
 	}
 	w.now = w.now.Add(2 * silentAfter)
-	beat(2, 1, true)
-	beat(3, 2, true)
-	beat(4, 9, true)
-	if got, want := beat(1, 100, false), (wire.DiskTimes{Wait: 2 * time.Second, Step: 2 * time.Millisecond, Stuck: true}); got != want {
+	beat(2, 1)
+	beat(3, 2)
+	beat(4, 9)
+	if got, want := beat(1, 100), (wire.DiskTimes{Wait: 2 * time.Second, Step: 2 * time.Millisecond, Oldest: time.Minute}); got != want {
 		t.Errorf("peers of broker 1 while broker 5 is silent = %+v, want %+v", got, want)
-	}
-	if got := beat(2, 1, true); got.Stuck {
-		t.Errorf("peers of broker 2 = %+v, want them not stuck, since broker 1 is not", got)
 	}
 }

@@ -1,6 +1,10 @@
 package replica
 
-import "time"
+import (
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
 
 // propose asks the controller for another ISR if the committed ISR should change. It does nothing while a proposal is pending.
 //
@@ -103,14 +107,12 @@ func (l *Leader) Excuse(wait time.Duration) {
 	}
 }
 
-// Lag returns the longest time for which a follower in the ISR has lacked a record that it still lacks.
-func (l *Leader) Lag(now time.Time) (lag time.Duration) {
-	for i := range l.followers {
-		if f := &l.followers[i]; f.inSync && f.lagTimer {
-			lag = max(lag, now.Sub(f.lagSince))
-		}
+// Lag returns for how long a follower has lacked a record that it still lacks, or 0.
+func (l *Leader) Lag(b wire.BrokerID, now time.Time) time.Duration {
+	if f := l.find(b); f != nil && f.lagTimer {
+		return now.Sub(f.lagSince)
 	}
-	return lag
+	return 0
 }
 
 // Tick repeats probes and proposals that have no answer, and proposes to remove followers that lag. NextTick returns when to

@@ -367,8 +367,8 @@ func TestExcusedFollowerLeavesISRLaterAndOnlyOnce(t *testing.T) {
 	l.Excuse(4 * time.Second)
 	l.Excuse(time.Second)
 	limit := t0.Add(leadership.MaxLag + 8*time.Second)
-	if p := l.Tick(limit).Propose; p != nil || l.Lag(limit) != limit.Sub(t0) {
-		t.Fatalf("proposal at the excused limit = %+v with a lag of %v, want none, and a lag of %v", p, l.Lag(limit), limit.Sub(t0))
+	if p := l.Tick(limit).Propose; p != nil || l.Lag(3, limit) != limit.Sub(t0) {
+		t.Fatalf("proposal at the excused limit = %+v with a lag of %v, want none, and a lag of %v", p, l.Lag(3, limit), limit.Sub(t0))
 	}
 	l.Appended(7, limit)
 	l.Acknowledged(ack(2, 7, 7), limit)
