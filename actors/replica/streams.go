@@ -231,22 +231,30 @@ func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer
 }
 
 func (r *replicaActor) onAppended(m *wire.Appended) {
-	if s := r.streams.of(m.Sender); s != nil {
-		done := 0
-		for done < len(s.sent) && s.sent[done].end <= m.LogEndOffset {
-			s.inFlight -= s.sent[done].bytes
-			s.sent[done].room.release(true)
-			s.unanswered = false
-			done++
-		}
-		if s.sent = s.sent[done:]; len(s.sent) == 0 {
-			s.sent = nil
-		}
+	effects := r.leader.Acknowledged(m, r.sys.Now())
+	s := r.streams.of(m.Sender)
+	if s != nil {
+		s.acknowledge(r.leader.SafeOn(s.broker))
 	}
-	r.perform(r.leader.Acknowledged(m, r.sys.Now()))
+	r.perform(effects)
 	r.log.KeepDeletions(r.leader.Needed())
-	if s := r.streams.of(m.Sender); s != nil {
+	if s != nil {
 		r.catchUp(s)
+	}
+}
+
+// acknowledge removes the batches that are safe on the follower from the list. A follower answers its first Append before the sync, and
+// that answer must not make room for more.
+func (s *stream) acknowledge(safe wire.Offset) {
+	done := 0
+	for done < len(s.sent) && s.sent[done].end <= safe {
+		s.inFlight -= s.sent[done].bytes
+		s.sent[done].room.release(true)
+		s.unanswered = false
+		done++
+	}
+	if s.sent = s.sent[done:]; len(s.sent) == 0 {
+		s.sent = nil
 	}
 }
 

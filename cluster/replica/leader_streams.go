@@ -98,6 +98,14 @@ func (l *Leader) Sent(b wire.BrokerID, upTo wire.Offset, lastEpoch wire.LeaderEp
 	f.sentWatermark, f.sentStart = l.highWatermark, l.start
 }
 
+// SafeOn returns the end of the records that are safe on a broker, or NoOffset if the leader has not matched its log.
+func (l *Leader) SafeOn(b wire.BrokerID) wire.Offset {
+	if f := l.find(b); f != nil {
+		return l.acknowledged(f)
+	}
+	return wire.NoOffset
+}
+
 // Unacknowledged returns the range of offsets that the leader has sent to a broker, and that the broker has not
 // acknowledged. The range is empty if the leader does not stream to the broker.
 func (l *Leader) Unacknowledged(b wire.BrokerID) (from, upTo wire.Offset) {

@@ -58,9 +58,11 @@ type busy struct {
 func (s *scenario) startCrowd(partitions int32) busy {
 	s.note("the crowd has %d partitions", partitions)
 	s.Network.FloodBytes = 1 << 32
-	defer s.watchCalm()()
-	s.createTopic(topic{name: crowdTopic, partitions: partitions, replicas: 3, configs: map[string]string{"internal.segment.bytes": "100000000"}})
 	b := busy{s, newCrowd(s.load, partitions)}
+	b.setBudgets(virtual.Budget{}) // a follower that has not created its log after replica.lag.time.max.ms rightly leaves the ISR
+	s.createTopic(topic{name: crowdTopic, partitions: partitions, replicas: 3, configs: map[string]string{"internal.segment.bytes": "100000000"}})
+	b.setBudgets(s.Budget)
+	defer s.watchCalm()()
 	b.crowd.write(max(partitions, int32(s.JournalBlocks)), smallRecord) // creates the files of all logs, and the journals
 	b.awaitSettled()
 	return b
@@ -149,6 +151,9 @@ func (b busy) faultUnderOverload() {
 		victim.Devices.SetBudget(virtual.Budget{Operations: 2})
 		defer victim.Devices.SetBudget(b.Budget)
 		limit = progressLimit
+		if int(b.crowd.partitions) > b.Files/8 {
+			limit = 2 * time.Minute // without enough open files, all brokers sync their whole volumes, and only these long syncs can be compared
+		}
 	}
 	const decision = 7 * time.Second // for the election of a controller, and for an entry on the overloaded disks
 	began := time.Now()
