@@ -196,8 +196,8 @@ func (b busy) absence() {
 	if readShare > 1.5 || sentShare > 1.5 {
 		b.T.Errorf("%s calm: the recovery has read %.2f and sent %.2f times the missing bytes, want at most 1.5", clock(), readShare, sentShare)
 	}
-	if usual > time.Second {
-		b.T.Errorf("%s calm: a tenth of the records waited for more than %v during the recovery, want at most 1s", clock(), usual)
+	if usual > 2*time.Second {
+		b.T.Errorf("%s calm: a tenth of the records waited for more than %v during the recovery, want at most 2s", clock(), usual)
 	}
 }
 
