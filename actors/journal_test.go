@@ -9,7 +9,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-func TestJournalAndSecondDataFormatWaitForFinishUpgrade(t *testing.T) {
+func TestJournalAndDataFormatsWaitForFinishUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := (&cluster{t: t, journalBytes: journal.MinBytes}).found(1)
 		defer cl.end()
@@ -28,16 +28,20 @@ func TestJournalAndSecondDataFormatWaitForFinishUpgrade(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			for _, file := range []string{journal.RingFile, journal.CheckpointFile} {
 				_, err := cl.disks[2].Stat("/data/" + file)
-				if got := cl.members[2].dirs[0].Identity().Version; got != want || (err == nil) != (want == 2) {
-					t.Errorf("data format = %d, %s exists = %t; want %d, %t", got, file, err == nil, want, want == 2)
+				if got := cl.members[2].dirs[0].Identity().Version; got != want || (err == nil) != (want >= 2) {
+					t.Errorf("data format = %d, %s exists = %t; want %d, %t", got, file, err == nil, want, want >= 2)
 				}
 			}
 		}
 		expectFormat(1)
-		if _, err := cl.any().FinishUpgrade(t.Context(), wire.FinishUpgrade{}); err != nil {
+		if _, err := cl.any().client.Ask(t.Context(), setMetadataVersion(8)); err != nil {
 			t.Fatal(err)
 		}
 		expectFormat(2)
+		if _, err := cl.any().FinishUpgrade(t.Context(), wire.FinishUpgrade{}); err != nil {
+			t.Fatal(err)
+		}
+		expectFormat(3)
 	})
 }
 

@@ -15,8 +15,8 @@ import (
 const (
 	// smallCheckpoint is the largest number of entries in a checkpoint that is replaced at each change. Such a file has about one block.
 	smallCheckpoint = 100
-	// changesAge is the time after which changes move into their checkpoint. It limits the size of the file of changes, and the age of
-	// the offsets that older versions find after a crash. So an idle partition costs a line in this time, in each of four files at most.
+	// changesAge is the time after which changes move into their checkpoint. It limits the size of the file of changes.
+	// So an idle partition costs a line in this time, in each of four files at most.
 	changesAge = 30 * time.Second
 )
 
@@ -32,6 +32,20 @@ type checkpointFile struct {
 	salt         uint64           // 0: the next change replaces the file
 	changesBytes int64            // size of the file of changes
 	firstChange  time.Time        // when the file of changes was created
+}
+
+// AllowCheckpointChanges lets large checkpoints have files of changes. The directory soon gets data format 3, which older versions
+// refuse. AllowCheckpointChanges does not wait for the disk.
+func (d *Dir) AllowCheckpointChanges() {
+	if !d.changesAllowed.Swap(true) {
+		notify(d.journal.wake)
+	}
+}
+
+// usesChanges returns whether a checkpoint with this number of entries gets a file of changes. The data format must be durable first:
+// an older version would ignore the changes, and serve deleted records again.
+func (d *Dir) usesChanges(entries int) bool {
+	return entries > smallCheckpoint && d.Identity().Version >= changesFormat
 }
 
 // loadCheckpoint reads a checkpoint with offsets, and returns them. A missing or damaged file counts as empty: recovery then takes
@@ -94,7 +108,7 @@ func (f *checkpointFile) changesOf(logs []*Log) (changes offsetCheckpoint, falle
 // replace writes the offsets of all partitions.
 func (f *checkpointFile) replace() error {
 	d, offsets, salt := f.dir, f.current(), uint64(0)
-	if len(offsets) > smallCheckpoint {
+	if d.usesChanges(len(offsets)) {
 		salt = rand.Uint64()
 	}
 	if err := writeFileAtomically(d.fsys, f.path(), offsets.encode(salt), disk.Durably); err != nil {

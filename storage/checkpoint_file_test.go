@@ -88,11 +88,17 @@ const idlePartitions = 3 * smallCheckpoint
 
 func newCrowdedDir(t *testing.T) *crowdedDir {
 	t.Helper()
+	return newCrowdedDirIn(t, changesFormat)
+}
+
+func newCrowdedDirIn(t *testing.T, format int) *crowdedDir {
+	t.Helper()
 	c, cfg := &crowdedDir{disk: crashfs.New()}, testDirConfig()
 	cfg.Now = func() time.Time { return testNow.Add(time.Duration(c.seconds.Load()) * time.Second) }
 	d, err := OpenDir(checkpointMeter{c.disk, &c.written}, "data", cfg, slog.New(slog.DiscardHandler))
 	must(t, err)
 	t.Cleanup(func() { _ = d.Close() })
+	must(t, d.trimmer.upgradeFormat(format))
 	for i := range int32(idlePartitions) {
 		d.partitions[partitionName{"idle", 100 + i}] = &partitionState{recovery: 9, start: 9, hw: 9, cleaned: 9}
 	}
@@ -157,6 +163,23 @@ func TestChangesDoNotOutliveTruncation(t *testing.T) {
 }
 
 // Older versions read only the checkpoints themselves.
+func TestCheckpointsAreWrittenWholeInOlderFormats(t *testing.T) {
+	for _, format := range []int{firstFormat, journalFormat} {
+		c := newCrowdedDirIn(t, format)
+		_, err := c.OpenLog(LogRef{Topic: "new", ID: wire.TopicID{1}}, testLogConfig()) // for the boot checkpoint
+		must(t, err)
+		c.work(t)
+		c.expectSaved(t, c.disk)
+		files, err := c.disk.ReadDir("data")
+		must(t, err)
+		for _, f := range files {
+			if strings.HasSuffix(f.Name(), changesSuffix) {
+				t.Errorf("data format %d has the file %s, want no changes", format, f.Name())
+			}
+		}
+	}
+}
+
 func TestChangesMoveIntoTheirCheckpoint(t *testing.T) {
 	for when, action := range map[string]func(*crowdedDir){
 		"after a pause":   func(c *crowdedDir) { c.seconds.Add(30); c.Tick() },

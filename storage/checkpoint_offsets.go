@@ -16,9 +16,9 @@ import (
 // entry, "crc32c:CHECKSUM:SALT 0 0". Older versions and Kafka take this entry for a partition that is gone, and drop it when they write
 // the file.
 //
-// A large checkpoint is not replaced whenever a few offsets rise. These offsets are appended to a file of changes instead, each with a
-// checksum that covers the checkpoint's salt. A lost change only leaves a lower offset, which is safe. A new checkpoint has another
-// salt, so the old changes no longer count.
+// In data format 3, a large checkpoint is not replaced whenever a few offsets rise. These offsets are appended to a file of changes
+// instead, each with a checksum that covers the checkpoint's salt. A lost change only leaves a lower offset, which is safe. A new
+// checkpoint has another salt, so the old changes no longer count.
 const (
 	checksumPrefix = "crc32c:"
 	changesSuffix  = ".changes"

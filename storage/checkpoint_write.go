@@ -184,7 +184,7 @@ func (d *Dir) noteRecovered(name partitionName) {
 // writeBoots replaces the boot checkpoint if it is due. Otherwise it adds the logs of noteRecovered, to the changes if the file is large.
 func (d *Dir) writeBoots(due uint32) error {
 	d.mu.Lock()
-	added, large := d.unlisted, len(d.partitions) > smallCheckpoint
+	added, entries := d.unlisted, len(d.partitions)
 	d.unlisted = nil
 	d.mu.Unlock()
 	switch {
@@ -199,6 +199,7 @@ func (d *Dir) writeBoots(due uint32) error {
 	if err := writeFileAtomically(d.fsys, d.boots.path(), content, disk.Durably); err != nil {
 		return err
 	}
+	large := d.usesChanges(entries)
 	if large {
 		d.boots.salt = bootSalt(content)
 	}

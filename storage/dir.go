@@ -57,6 +57,8 @@ type Dir struct {
 	// next process may find the same value. Then no unsynced page was lost, unless a write failed. If the value is "", it is
 	// unknown whether unsynced pages were lost.
 	boot string
+	// changesAllowed is set by Dir.AllowCheckpointChanges.
+	changesAllowed atomic.Bool
 	// boots writes the changes of the boot checkpoint.
 	boots checkpointFile
 	// pagesLost is set if a write of an earlier process has failed since the machine started: see Dir.LostPages.

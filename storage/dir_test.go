@@ -60,7 +60,7 @@ func TestOpenDirRejectsInvalidDirectory(t *testing.T) {
 	for name, prepare := range map[string]func(dir string) error{
 		"partitions without meta.json": func(dir string) error { return os.Mkdir(filepath.Join(dir, "orders-0"), 0o755) },
 		"a future version in meta.json": func(dir string) error {
-			return os.WriteFile(filepath.Join(dir, metaFile), []byte(`{"version": 3, "directory_id": "x"}`), 0o644)
+			return os.WriteFile(filepath.Join(dir, metaFile), []byte(`{"version": 4, "directory_id": "x"}`), 0o644)
 		},
 		"no version in meta.json": func(dir string) error { return os.WriteFile(filepath.Join(dir, metaFile), []byte(`{}`), 0o644) },
 		"no JSON in meta.json":    func(dir string) error { return os.WriteFile(filepath.Join(dir, metaFile), []byte(`x`), 0o644) },

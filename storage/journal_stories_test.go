@@ -49,6 +49,7 @@ func postponedReplay(w *world) {
 // manyPartitions makes the checkpoints so large that they get files of changes.
 func manyPartitions(w *world) {
 	w.openDirs()
+	w.allowChanges()
 	w.stop()
 	for i := range 100 {
 		w.must(w.disk.MkdirAll(fmt.Sprint("data/idle-", i), disk.DirPerm))
@@ -261,6 +262,11 @@ var stories = []story{
 		w.demandJournal()
 		w.journaled("a b")
 	}},
+	{"third format beside a ring", liveEntries, func(w *world) {
+		w.allowChanges()
+		w.journaled("a b")
+	}},
+	{"third format without a journal", func(w *world) { w.cfg.JournalBytes = 0; w.start() }, (*world).allowChanges},
 	{"clean stop", liveEntries, func(w *world) {
 		w.stop()
 		w.expectRing(false)

@@ -37,6 +37,9 @@ func (t *trimmer) run() {
 		case <-t.dir.stopping:
 			return
 		case <-t.journal.wake:
+			if t.dir.changesAllowed.Load() { // not in step, which must end the ring even if the disk is too full for this
+				t.dir.handleError("", nil, t.upgradeFormat(changesFormat))
+			}
 			t.dir.handleError("", nil, t.step())
 		}
 	}
@@ -55,7 +58,7 @@ func (t *trimmer) step() error {
 	since := d.cfg.Now().Sub(t.trimmed).Abs()
 	switch {
 	case t.committer == nil:
-		if err := t.upgradeFormat(); err != nil || !wanted && !resumes {
+		if err := t.upgradeFormat(journalFormat); err != nil || !wanted && !resumes {
 			return err
 		}
 		t.lap = lap{head, d.cfg.Now()}
@@ -76,19 +79,23 @@ func (t *trimmer) needsFiles() bool {
 	return d.files.unsyncedShare() >= 0.5 && !d.syncer.rate().isQuick(t.journal.unsettledLogs())
 }
 
-// upgradeFormat gives the directory data format 2, in which a missing checkpoint is damage.
-func (t *trimmer) upgradeFormat() error {
+// upgradeFormat raises the data format of the directory. From format 2 on, a missing checkpoint of the journal is damage, even if the
+// journal is turned off.
+func (t *trimmer) upgradeFormat(to int) error {
 	d := t.dir
-	if d.Identity().Version >= journalFormat {
+	from := d.Identity().Version
+	if from >= to {
 		return nil
 	}
-	if err := t.save(func(*journal.Checkpoint) {}); err != nil {
-		return err
+	if from < journalFormat {
+		if err := t.save(func(*journal.Checkpoint) {}); err != nil {
+			return err
+		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	id := d.identity
-	id.Version = journalFormat
+	id.Version = to
 	return d.replaceIdentity(id)
 }
 

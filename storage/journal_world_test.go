@@ -176,6 +176,13 @@ func (w *world) demandJournal() {
 	w.tick()
 }
 
+func (w *world) allowChanges() {
+	d := w.dirs["data"]
+	d.AllowCheckpointChanges()
+	w.rest()
+	w.expect(d.Identity().Version == 3, "data format = %d, want 3", d.Identity().Version)
+}
+
 func (w *world) startWithJournal() { w.start(); w.demandJournal(); w.expectRing(true) }
 
 func (w *world) stop() { w.must(w.dirs["data"].Close()) }

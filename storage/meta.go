@@ -20,6 +20,7 @@ const metaFile = "meta.json"
 const (
 	firstFormat   = 1 // the format of a new directory, so that a broker that joins during an upgrade can go back
 	journalFormat = 2 // the directory has a journal-checkpoint, and may have a journal
+	changesFormat = 3 // like journalFormat, and its checkpoints may have files of changes
 )
 
 // Identity is the content of meta.json. A directory without a cluster id is blank: it may join any cluster.
@@ -95,8 +96,8 @@ func parseIdentity(content []byte) (Identity, error) {
 		return Identity{}, fmt.Errorf("%w: the checksum does not match (if you are sure of all values, remove the line with %q)",
 			ErrIdentityLost, checksumField)
 	}
-	if id.Version < firstFormat || id.Version > journalFormat {
-		return Identity{}, fmt.Errorf("version %d is not supported: this program supports versions up to %d", id.Version, journalFormat)
+	if id.Version < firstFormat || id.Version > changesFormat {
+		return Identity{}, fmt.Errorf("version %d is not supported: this program supports versions up to %d", id.Version, changesFormat)
 	}
 	if id.DirectoryID == "" {
 		return Identity{}, fmt.Errorf("%w: directory_id is missing", ErrIdentityLost)

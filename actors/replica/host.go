@@ -178,7 +178,7 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 		delta = metadata.Diff(metadata.NewImage(), image.Image)
 	}
 	if h.registered {
-		h.allowJournals(image)
+		h.allowFormats(image)
 		h.settleStrays(image)
 		h.settleHeld(image)
 		h.warnOfUnknownCordons(image, &delta)
@@ -187,9 +187,13 @@ func (h *Host) Follow(ctx actor.Context, image *metadata.Local, delta metadata.D
 	return delta
 }
 
-func (h *Host) allowJournals(image *metadata.Local) {
-	if image.AllowsJournals() {
-		for _, d := range h.Dirs {
+// allowFormats lets the log directories use the files that older versions cannot read.
+func (h *Host) allowFormats(image *metadata.Local) {
+	for _, d := range h.Dirs {
+		if image.AllowsCheckpointChanges() { // first, so that a new directory skips data format 2
+			d.AllowCheckpointChanges()
+		}
+		if image.AllowsJournals() {
 			d.AllowJournal()
 		}
 	}

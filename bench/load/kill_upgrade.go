@@ -31,7 +31,7 @@ func upgradeWithKills(ctx context.Context, stage *chaos.Stage, older, newer stri
 	switch err := killAndStart(ctx, stage, broker, older); {
 	case err == nil:
 		return errors.New("the older version has opened a directory with a journal")
-	case !strings.Contains(err.Error(), "meta.json: version 2 is not supported"):
+	case !strings.Contains(err.Error(), "meta.json: version 3 is not supported"):
 		return fmt.Errorf("the older version does not name the data format: %w", err)
 	}
 	return killAndStart(ctx, stage, broker, newer)

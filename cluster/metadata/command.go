@@ -58,7 +58,7 @@ type Decision struct {
 const MetadataVersion = "metadata.version"
 
 // LatestMetadataVersion is the level of metadata.version in a new cluster.
-const LatestMetadataVersion = 8
+const LatestMetadataVersion = 9
 
 // versionReports is the first metadata version in which brokers report the log end offsets of their replicas for an unclean election.
 // In earlier versions, an unclean election takes the first usable replica.

@@ -250,13 +250,13 @@ func TestBrokerWithJournalTurnedOffReplaysItAndCreatesNoOther(t *testing.T) {
 	})
 }
 
-func TestDirectoryWithoutJournalKeepsFirstFormat(t *testing.T) {
+func TestDirectoryWithoutJournalGetsNewestFormat(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	inJournalShop(t, 0, func(s *journalShop) {
 		_, exists := s.victim.Copy(secondDir)[journal.CheckpointFile]
-		if id, err := storage.ReadIdentity(s.victim.Disk(), secondDir); err != nil || id.Version != 1 || exists {
-			t.Errorf("data format = %d, %v, journal-checkpoint exists = %t; want 1, false", id.Version, err, exists)
+		if id, err := storage.ReadIdentity(s.victim.Disk(), secondDir); err != nil || id.Version != 3 || !exists {
+			t.Errorf("data format = %d, %v, journal-checkpoint exists = %t; want 3, true", id.Version, err, exists)
 		}
 	})
 }
