@@ -1,14 +1,18 @@
 package storage_test
 
 import (
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/storage/journal"
 )
 
@@ -131,6 +135,54 @@ func TestJournalIsKeptIfRecordHasNoPlaceInItsLog(t *testing.T) {
 				w.open("b c")
 				w.expect(!w.logs["b"].LostDurable(), "the intact log b is short")
 			})
+		})
+	}
+}
+
+// strandedEntries leaves an intact ring with entries of log a, whose segment is missing.
+func strandedEntries(w *world) {
+	liveEntries(w)
+	w.powerCut()
+	w.must(w.disk.Remove("data/a-0/00000000000000000000.log"))
+	w.must(w.disk.SyncDir("data/a-0"))
+}
+
+// expectOnlyStrandedLogShort starts a process after strandedEntries and an interrupted start.
+func (w *world) expectOnlyStrandedLogShort() {
+	w.openDirs()
+	w.expectRing(false)
+	w.expect(w.hasKeptRing(), "the ring is gone, want it set aside")
+	w.logs["a"].withdraw(0)
+	w.open("a b")
+	a, b := w.logs["a"].LostDurable(), w.logs["b"].LostDurable()
+	w.expect(a && !b, "logs a and b are short = %t, %t; want true, false", a, b)
+	w.expect(!strings.Contains(string(w.read(checkpointPath)), "keep_ring"), "the checkpoint would also keep the next ring")
+	w.kill()
+}
+
+func TestCrashWhileIntactRingIsSetAsideMakesNoOtherLogShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, crash := range []func(*world){(*world).kill, (*world).powerCut} {
+			for step, interrupted := int64(1), true; interrupted; step++ {
+				w := story{given: strandedEntries}.begin(t)
+				w.disk.AfterStep(w.disk.Steps()+step, nil)
+				interrupted = w.play((*world).openDirs) != nil
+				crash(w)
+				w.require(t, fmt.Sprint("after step ", step), (*world).expectOnlyStrandedLogShort)
+			}
+		}
+	})
+}
+
+func TestFullDiskWhileIntactRingIsSetAsideMakesNoOtherLogShort(t *testing.T) {
+	for _, failures := range []int{1, 2} { // after the first failure, the broker frees the spare and tries again
+		playStory(t, func(w *world) {
+			strandedEntries(w)
+			w.faults.Fail(faultfs.Rule{Kind: faultfs.Write, Match: faultfs.Base(journal.CheckpointFile + "*"), Times: failures, Err: syscall.ENOSPC})
+			w.openDirs()
+			w.expect(w.hasKeptRing() == (failures == 1), "ring is set aside after %d failed writes = %t", failures, w.hasKeptRing())
+			w.kill()
+			w.expectOnlyStrandedLogShort()
 		})
 	}
 }

@@ -24,7 +24,7 @@ func (d *Dir) replayJournal() error {
 		return fmt.Errorf("%w (if the file stays unreadable, move it away: the replicas then count as incomplete)", err)
 	}
 	d.journal.next.Serial = r.Serial
-	if !r.HasRing() && r.Damage == nil {
+	if !r.HasRing() && r.Damage == nil && !r.Checkpoint.KeepRing {
 		return nil
 	}
 	if r.Damage != nil {
@@ -37,7 +37,7 @@ func (d *Dir) replayJournal() error {
 	if err == nil {
 		err = d.replayAsFarAsFits(r, plan)
 	}
-	d.journal.keepsRing = err == nil && r.HasRing() && (r.Damage != nil || plan.stranded)
+	d.journal.keepsRing = err == nil && r.HasRing() && (r.Damage != nil || plan.stranded || r.Checkpoint.KeepRing)
 	if err = errors.Join(err, r.Close()); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (d *Dir) endJournal(r *journal.Reader, plan *replayPlan) error {
 	case d.ReplayPostponed():
 		d.log.Error("disk is too full to replay the journal; its records are safe, but their replicas stay offline until you free some room",
 			"dir", d.path, "bytes", d.postponed.logs.total(), "partitions", len(d.postponed.logs))
-	case r.Damage == nil && !r.Checkpoint.Exists():
+	case r.Damage == nil && !r.Checkpoint.Exists() && !r.Checkpoint.KeepRing:
 		save = func() error { return nil } // a crash has interrupted the creation or the removal of the ring
 	case plan.raised:
 		d.due.Or(dueJournal)
@@ -109,13 +109,23 @@ func (d *Dir) endJournal(r *journal.Reader, plan *replayPlan) error {
 	return nil
 }
 
-// keepRing sets the ring of an earlier process aside, if it may have the only copy of a record. That comes before the checkpoint that
-// ends the journal, since the next start removes a ring that no checkpoint names.
+// keepRing sets the ring of an earlier process aside, if it may have the only copy of a record. That comes before the ordinary
+// checkpoint that ends the journal, since the next start removes a ring that no checkpoint mentions.
+//
+// The next start also takes a missing ring for damage, and gives all logs a loss marker. So unless they have these markers already, a
+// checkpoint first announces the renaming.
 func (j *sharedJournal) keepRing() error {
 	if !j.keepsRing {
 		return nil
 	}
 	d, name := j.dir, uniqueName(journal.RingFile, damagedSuffix)
+	if d.journalDamage == nil {
+		c, _ := j.nextCheckpoint() // this process has no entries yet
+		c.KeepRing = true
+		if err := c.Save(d.fsys, d.path); err != nil {
+			return err
+		}
+	}
 	if err := d.renameDurably(journal.RingFile, name); err != nil {
 		return err
 	}

@@ -25,6 +25,9 @@ type Checkpoint struct {
 	Tail   Position            `json:"tail"`            // start of the first live frame
 	Head   Position            `json:"head"`            // all frames before it are durable; more may follow
 	Marks  map[string]Position `json:"marks,omitempty"` // by Entry.Log: end of the last entry to ignore
+
+	// KeepRing means that the journal has ended, but its ring must be set aside instead of being removed.
+	KeepRing bool `json:"keep_ring,omitempty"`
 }
 
 // Save durably replaces the checkpoint of a log directory.
