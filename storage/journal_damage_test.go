@@ -107,12 +107,12 @@ func TestJournalOverrulesWrongBitsInOtherFiles(t *testing.T) {
 func TestDeletedRecordsStayDeletedAfterPowerCutAndLossOfCheckpoint(t *testing.T) {
 	playStory(t, func(w *world) {
 		liveEntries(w)
-		w.deleteRecords("a", 1)
+		w.deleteRecords("b", 1)
 		w.tick()
 		w.powerCut()
 		w.lose("data/log-start-offset-checkpoint")
 		w.start()
-		w.expect(w.logs["a"].StartOffset() == 1, "log start = %d, want 1", w.logs["a"].StartOffset())
+		w.expect(w.logs["b"].StartOffset() == 1, "log start = %d, want 1", w.logs["b"].StartOffset())
 	})
 }
 
