@@ -189,7 +189,10 @@ func (t *trimmer) save(change func(*journal.Checkpoint)) error {
 func (t *trimmer) settleAll(pause time.Duration) bool {
 	for rest := t.journal.unsettledEntries(); len(rest) > 0; {
 		n := min(len(rest), syncFilesMax)
-		if t.isUrgent() {
+		switch {
+		case t.dir.files.atLimit() && t.dir.syncer.volume != nil:
+			n = len(rest) // dirty files were closed, so a piece would sync the whole volume anyway
+		case t.isUrgent():
 			n = min(len(rest), t.dir.syncer.rate().piece())
 			pause = 0
 		}

@@ -89,7 +89,12 @@ func (b busy) steadyLoad() {
 	defer b.watchCalm()()
 	b.crowd.setLoad(b.Budget.Operations/2, smallRecord)
 	time.Sleep(80 * time.Second)
+	b.awaitSettled()
 }
+
+// lacksFiles reports whether overloaded brokers must close files with unsynced writes. They then sync their whole volumes, which can take
+// a minute on these disks.
+func (b busy) lacksFiles() bool { return int(b.crowd.partitions) > b.Files/8 }
 
 // capacity returns the bytes per second that the cluster can take. Each broker writes all records, and sends a third of them twice.
 func (b busy) capacity() int64 { return min(b.Budget.Bytes, b.Bandwidth*3/2) }
@@ -124,7 +129,7 @@ func (b busy) overload() {
 	waits := b.crowd.takeWaits()
 	end()
 	b.note("%d records were acknowledged in 20 s, the slowest after %v", len(waits), quantile(waits, 1))
-	if quantile(waits, 1) < 200*time.Millisecond {
+	if len(waits) == 0 && !b.lacksFiles() || len(waits) > 0 && quantile(waits, 1) < 200*time.Millisecond {
 		b.T.Errorf("%s calm: the overload has stopped the producers, or has not slowed them down", clock())
 	}
 	b.awaitSettled()
@@ -151,8 +156,8 @@ func (b busy) faultUnderOverload() {
 		victim.Devices.SetBudget(virtual.Budget{Operations: 2})
 		defer victim.Devices.SetBudget(b.Budget)
 		limit = progressLimit
-		if int(b.crowd.partitions) > b.Files/8 {
-			limit = 2 * time.Minute // without enough open files, all brokers sync their whole volumes, and only these long syncs can be compared
+		if b.lacksFiles() {
+			limit = 2 * time.Minute // only these long syncs can be compared
 		}
 	}
 	const decision = 7 * time.Second // for the election of a controller, and for an entry on the overloaded disks
