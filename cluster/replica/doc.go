@@ -39,6 +39,7 @@
 //
 //	leader_followers.go  whether a follower's log matches the leader's, and what the follower has acknowledged
 //	leader_streams.go    which records the leader sends a follower next
+//	window.go            how many bytes all leaders send to a broker that catches up
 //	pace.go              which of these records count towards a throttle
 //	leader_purged.go     followers that have missed tombstones or markers, because compaction has removed them
 //	follower.go          the follower's side; follower_start.go, a follower that has lost its oldest records

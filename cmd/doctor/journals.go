@@ -47,7 +47,7 @@ func keptJournal(path, size string) Finding {
 	return Finding{
 		Subject: path,
 		Problem: "the broker has set this damaged journal of " + size + " aside, and never deletes it: " +
-			`once the cluster is healthy, save missing records with "troupe log rescue", and remove it`,
-		Mend: "rm " + explain.ShellWord(path), Advice: true,
+			"once the cluster is healthy, save the missing records, and then remove it",
+		Mend: "troupe log rescue " + explain.ShellWord(path) + " rescued", Advice: true,
 	}
 }

@@ -18,7 +18,7 @@ func TestDoctorNamesDamagedJournalAndKeptFile(t *testing.T) {
 	}
 	findings := CheckMachine(ReadMachine([]string{dir}, 0, 0, false, time.Now))
 	findings = append(findings, findingOfWarning("broker 1", JournalWarning(dir, errors.New("missing"), nil)))
-	for mend, advice := range map[string]bool{"troupe log verify " + dir: false, "rm " + filepath.Join(dir, "journal.0f.damaged"): true, showDiskLog: true} {
+	for mend, advice := range map[string]bool{"troupe log verify " + dir: false, "troupe log rescue " + filepath.Join(dir, "journal.0f.damaged") + " rescued": true, showDiskLog: true} {
 		if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Mend == mend && f.Advice == advice }) {
 			t.Errorf("findings = %+v, want one with %q, advice = %t", findings, mend, advice)
 		}

@@ -41,6 +41,9 @@ Rescue leaves out the records of a transaction unless the journal also has its c
 		if err != nil {
 			return fmt.Errorf("read %s: %w", args[0], err)
 		}
+		if _, err := os.Stat(filepath.Join(filepath.Dir(args[0]), "meta.json")); err != nil {
+			note(cmd.Context(), "%s is not in its log directory, so all its records are saved, also those that the partitions have", args[0])
+		}
 		r := rescuer{dir: args[1], uncommitted: uncommitted}
 		return r.saveAll(cmd.Context(), cmd.OutOrStdout(), logs)
 	}

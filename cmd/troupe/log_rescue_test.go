@@ -32,6 +32,13 @@ func TestRecordsOfDamagedJournalCanBeProducedAgain(t *testing.T) {
 	if got := inProcess(t, "", "log", "rescue", kept[0], to); got.code != exitFailed || !strings.Contains(got.err, "exists already") {
 		t.Errorf("second log rescue: exit code = %d, %q; want 1, because the file exists", got.code, got.err)
 	}
+	moved := filepath.Join(t.TempDir(), "copy.damaged")
+	if err := os.Rename(kept[0], moved); err != nil {
+		t.Fatal(err)
+	}
+	if got := inProcess(t, "", "log", "rescue", moved, to+"2"); got.code != 0 || !strings.Contains(got.err, "not in its log directory") {
+		t.Errorf("log rescue of a moved file: exit code = %d, %q; want 0, and a note that it saves all records", got.code, got.err)
+	}
 	saved, err := os.ReadFile(filepath.Join(to, "kept.jsonl"))
 	if err != nil {
 		t.Fatal(err)
