@@ -162,15 +162,18 @@ func (s *syncer) round() bool {
 	began := s.dir.beginSync(roundSyncs)
 	for rest := s.logs; len(rest) > 0; {
 		rest = s.capture(rest)
-		s.syncPiece(began)
+		err := s.syncPiece(began)
+		if len(rest) == 0 {
+			s.dir.endSync(roundSyncs)
+		}
+		s.informLogs(err)
 	}
-	s.dir.endSync(roundSyncs)
 	clear(s.logs)
 	return true
 }
 
-// syncPiece syncs the captured logs, and informs them. Their round has begun at the given time.
-func (s *syncer) syncPiece(roundBegan time.Time) {
+// syncPiece syncs the captured logs. Their round has begun at the given time.
+func (s *syncer) syncPiece(roundBegan time.Time) error {
 	began := s.dir.cfg.Now()
 	err := s.dir.Err()
 	if err == nil {
@@ -185,8 +188,13 @@ func (s *syncer) syncPiece(roundBegan time.Time) {
 		}
 	}
 	if err != nil {
-		err = s.dir.errOffline()
+		return s.dir.errOffline()
 	}
+	return nil
+}
+
+// informLogs applies the result of a piece to its logs.
+func (s *syncer) informLogs(err error) {
 	for i := range s.jobs {
 		s.jobs[i].log.applySync(&s.jobs[i], err)
 		s.jobs[i] = syncJob{}
