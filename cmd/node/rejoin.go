@@ -89,7 +89,8 @@ func (n *Node) emptyRemovedDirectories(context.Context) error {
 
 // brokerFiles matches the files that a broker keeps in a log directory, as in storage/FORMAT.md, except meta.json and
 // bootstrapFile.
-var brokerFiles = regexp.MustCompile(`-checkpoint(\.changes)?$|^metadata-positions$|^(starts|listeners|directories|peers|meeting|image|recovery|recoveries)\.json$`)
+var brokerFiles = regexp.MustCompile(`-checkpoint(\.changes)?$|^metadata-positions$|` +
+	`^(starts|listeners|directories|peers|meeting|image|recovery|recoveries)\.json$`)
 
 // emptyDirectory sets the partitions of a log directory aside. Then it deletes the metadata log and the files of the broker,
 // and meta.json last. It leaves other files alone.
