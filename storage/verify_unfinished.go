@@ -60,8 +60,11 @@ func (v *verifier) isUnfinishedBatch(f disk.File, dir string, w *walker, h *reco
 func (v *verifier) isUnfinishedIndex(name string, end wire.Offset) bool {
 	point, base := v.recoveryPoint(filepath.Dir(name)), baseOf(name)
 	content, err := disk.ReadFile(v.fsys, name, maxCheckpointBytes)
-	if err != nil || point == unknownPoint || end < point {
+	if err != nil || point == unknownPoint {
 		return false
+	}
+	if end < point {
+		return hasLostSector(content, 0) // compaction writes new indexes for segments that were synced long ago
 	}
 	entryBytes, offsetOf := indexEntryBytes, func(b []byte) wire.Offset { return base + wire.Offset(parseIndexEntry(b).offset) }
 	switch kindOf(name) {
