@@ -51,7 +51,7 @@ var fileKinds = slices.Concat(
 	},
 	singleFiles("",
 		".lock", ".probe", "meta.json", "peers.json", "starts.json", "directories.json", "metadata-positions",
-		"journal", "journal-checkpoint", ".serial", "boot-checkpoint", "recovery-point-offset-checkpoint",
+		"journal", "journal-checkpoint", ".serial", ".busy", "boot-checkpoint", "recovery-point-offset-checkpoint",
 		"log-start-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
 	),
 	singleFiles("orders-0/", "partition.metadata", "leader-epoch-checkpoint", "leader-epoch-checksum"),
