@@ -22,6 +22,7 @@ import (
 //	awaited    the high watermark or a producer needs   awaitedBytes                  when the link has the piece
 //	recovery   are older, for followers out of sync     replica.Window, which adapts  when the follower has the piece
 //
+// Pieces of throttled copies and of moves have a pace of their own, and also use the first lane.
 // If new records have filled the link meanwhile, the leader keeps its piece until the link has room. No lane grants room until then.
 
 const (
@@ -55,7 +56,7 @@ type lane struct {
 	bytes            int64     // of the granted rooms
 }
 
-// room is the reservation for one piece. A replica actor that had to wait gets it as a message. The mutex of its link guards the
+// room is the reservation for one piece. The replica actor gets it as a message once it is granted. The mutex of its link guards the
 // fields that change.
 type room struct {
 	link   *linkRoom
