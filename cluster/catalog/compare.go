@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
+	"github.com/troupe-mq/troupe/wire/schema/definition"
 )
 
 // Find returns the newest version of a subject that means the same as a schema.
@@ -32,6 +33,26 @@ func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, delet
 	}
 	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
 		switch meaning, err := e.meaning(c, v.Schema); {
+		case err != nil:
+			return nil, err
+		case meaning == offered.meaning:
+			return v, nil
+		}
+	}
+	return c.matchResolved(e, subject, offered, deleted)
+}
+
+// matchResolved returns the newest version that equals an Avro schema once the version's references are written out, or nil.
+// As in Confluent's registry, the reverse is no match: a client that names references wants them stored.
+func (c *Catalog) matchResolved(e *Examiner, subject string, offered *offer, deleted bool) (*Version, error) {
+	if offered.text.Format != definition.Avro || len(offered.text.References) > 0 {
+		return nil, nil
+	}
+	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
+		if len(v.References) == 0 {
+			continue
+		}
+		switch meaning, err := e.resolvedMeaning(c, v.Schema); {
 		case err != nil:
 			return nil, err
 		case meaning == offered.meaning:

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/schema/definition"
@@ -111,17 +112,30 @@ func (o *offer) parse() {
 }
 
 // meaning returns the digest of the normal form of a stored schema. It is zero for a schema that cannot be parsed.
-func (e *Examiner) meaning(c *Catalog, s *Schema) (meaning digest, _ error) {
-	if known := s.meaning.Load(); known != nil {
+func (e *Examiner) meaning(c *Catalog, s *Schema) (digest, error) {
+	return e.digestOnce(c, s, &s.meaning, func(d *definition.Definition) wire.SchemaText {
+		return wire.SchemaText{Format: s.Format, Text: d.Normalized(), References: s.References}
+	})
+}
+
+// resolvedMeaning is like meaning, for an Avro schema with its references written out.
+func (e *Examiner) resolvedMeaning(c *Catalog, s *Schema) (digest, error) {
+	return e.digestOnce(c, s, &s.resolvedMeaning, func(d *definition.Definition) wire.SchemaText {
+		return wire.SchemaText{Format: s.Format, Text: d.NormalizedResolved()}
+	})
+}
+
+// digestOnce returns the digest of one form of a stored schema, and keeps it in the cache.
+func (e *Examiner) digestOnce(c *Catalog, s *Schema, cache *atomic.Pointer[digest], form func(*definition.Definition) wire.SchemaText) (digest, error) {
+	if known := cache.Load(); known != nil {
 		return *known, nil
 	}
-	err := e.Inspect(c, s, func(d *definition.Definition) {
-		meaning = digestOf(wire.SchemaText{Format: s.Format, Text: d.Normalized(), References: s.References})
-	})
+	var meaning digest
+	err := e.Inspect(c, s, func(d *definition.Definition) { meaning = digestOf(form(d)) })
 	if code := CodeOf(err); err != nil && code != InvalidSchema && code != TooLarge {
 		return meaning, err
 	}
-	s.meaning.Store(new(meaning))
+	cache.Store(new(meaning))
 	return meaning, nil
 }
 

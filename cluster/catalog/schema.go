@@ -24,6 +24,8 @@ type Schema struct {
 
 	content digest                 // of the stored text
 	meaning atomic.Pointer[digest] // of the normal form; nil until an Examiner has needed it
+
+	resolvedMeaning atomic.Pointer[digest] // like meaning, with the references written out
 }
 
 // Version is a schema in a subject. It is immutable.

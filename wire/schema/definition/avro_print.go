@@ -22,6 +22,7 @@ var (
 type avroPrinter struct {
 	normalize bool // sort properties, aliases and the keys in defaults
 	outline   bool // omit docs, and define no inner type
+	resolve   bool // also define the types of references
 	defined   map[*avroType]bool
 }
 
@@ -31,6 +32,23 @@ func (s avroSchema) text() string {
 
 func (s avroSchema) normalized() string {
 	return avroPrinter{normalize: true, defined: map[*avroType]bool{}}.use(s.root, "").String()
+}
+
+// Resolved is like Text, but an Avro schema defines each type of its references at the first use, and so needs no references.
+// Java's generated classes have this text. Other formats cannot include their references.
+func (d *Definition) Resolved() string {
+	if s, ok := d.form.(avroSchema); ok {
+		return avroPrinter{resolve: true, defined: map[*avroType]bool{}}.use(s.root, "").String()
+	}
+	return d.Text()
+}
+
+// NormalizedResolved is the normal form of Resolved.
+func (d *Definition) NormalizedResolved() string {
+	if s, ok := d.form.(avroSchema); ok {
+		return avroPrinter{normalize: true, resolve: true, defined: map[*avroType]bool{}}.use(s.root, "").String()
+	}
+	return d.Normalized()
 }
 
 // outline returns what two definitions of one name must have in common.
@@ -57,7 +75,7 @@ func (p avroPrinter) use(t *avroType, namespace string) *tree {
 			return out.get("type")
 		}
 		return out
-	case t.imported || p.outline || p.defined[t]:
+	case t.imported && !p.resolve || p.outline || p.defined[t]:
 		return newString(t.name.within(namespace))
 	default:
 		p.defined[t] = true

@@ -82,6 +82,20 @@ func TestInvalidAvroIsRefused(t *testing.T) {
 	}
 }
 
+func TestResolvedAvroDefinesEachReferencedTypeAtItsFirstUse(t *testing.T) {
+	const unit = `{"type":"enum","name":"Unit","namespace":"si","symbols":["M"],"q":1,"p":2}`
+	got := mustParse(t, Avro, avroRecord("shop.Box", `{"name":"w","type":"shop.Size"},{"name":"h","type":["Size","si.Unit"]}`),
+		File{"si.Unit", unit}, File{"unused", avroRecord("Unused", "")}, File{"shop.Size", avroRecord("shop.Size", `{"name":"u","type":"si.Unit"}`)})
+	want := `{"type":"record","name":"Box","namespace":"shop","fields":[{"name":"w","type":` +
+		avroRecord("Size", `{"name":"u","type":`+unit+`}`) + `},{"name":"h","type":["Size","si.Unit"]}]}`
+	if got.Resolved() != want {
+		t.Errorf("resolved = %s, want %s", got.Resolved(), want)
+	}
+	if want := mustParse(t, Avro, want).Normalized(); got.NormalizedResolved() != want {
+		t.Errorf("normalized and resolved = %s, want %s", got.NormalizedResolved(), want)
+	}
+}
+
 func TestAvroReferencesArePrintedByNameAndCompared(t *testing.T) {
 	user := func(id string) File { return File{"a.User", avroRecord("a.User", `{"name":"id","type":"`+id+`"}`)} }
 	text := avroRecord("Order", `{"name":"by","type":"a.User"}`)
