@@ -240,12 +240,7 @@ func TestBrokerCorrectsDelayedReportOfEarlierMove(t *testing.T) {
 
 // startWithTwoDirs starts brokers with the directories /data and /more.
 func startWithTwoDirs(t *testing.T, n int) *cluster {
-	cl := startCluster(t, 0)
-	cl.secondDir = "/more"
-	for i := range n {
-		cl.disks[wire.BrokerID(i+1)] = blankDisk(t)
-		cl.start(wire.BrokerID(i + 1))
-	}
+	cl := (&cluster{t: t, secondDir: "/more"}).found(n)
 	cl.awaitVoters(1, 2, 3)
 	return cl
 }
