@@ -105,7 +105,9 @@ func TestPatientWaitsForBusyBucketButNotForWrongAddress(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			begun, store := time.Now(), openMock(t, elsewhere, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
 			err := objects.Patient(store, time.Minute).Put(t.Context(), "key", nil)
-			if waited := time.Since(begun); errors.Is(err, objects.ErrBusy) != busy || (waited == time.Minute) != busy {
+			// An attempt that has begun runs to its end, and the library for S3 pauses for up to 200 ms after a failure.
+			waited := time.Since(begun).Truncate(time.Second)
+			if errors.Is(err, objects.ErrBusy) != busy || (waited == time.Minute) != busy {
 				t.Errorf("Put with status %d: %v after %v; want ErrBusy after a minute: %v", status, err, waited, busy)
 			}
 		})
