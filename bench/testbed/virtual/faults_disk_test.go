@@ -69,7 +69,10 @@ func (s *scenario) slowDown(b *virtual.Broker) (mend func()) {
 	delay, disk := pick(s.rng, 200*time.Millisecond, time.Second, 4*time.Second), b.Faults()
 	s.note("each sync takes %v in %s of %s", delay, dir, b)
 	disk.Slow(dir, delay)
-	return func() { disk.Slow(dir, 0) }
+	return func() {
+		disk.Slow(dir, 0)
+		time.Sleep(delay) // the fault lasts until the syncs that have begun are done
+	}
 }
 
 // fill leaves no space on the disks, or only their reserve, or no space for one file. A broker that cannot write its metadata may end.
