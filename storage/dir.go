@@ -65,6 +65,7 @@ type Dir struct {
 	pagesLost bool
 	// earlierRecovery has the recovery points that OpenDir has read; see also expectJournaled. It never changes afterwards.
 	earlierRecovery offsetCheckpoint
+	startsLost      bool // OpenDir has found no intact checkpoint of the log starts
 	journalDamage   error           // see Dir.JournalDamage
 	postponed       postponedReplay // never changes after OpenDir
 
@@ -171,7 +172,9 @@ func (d *Dir) load() error {
 	case err != nil:
 		return err
 	}
-	starts := d.loadCheckpoint(&checkpointFile{name: logStartFile, bit: dueStarts, offset: func(p *partitionState) wire.Offset { return p.start }})
+	startsFile := &checkpointFile{name: logStartFile, bit: dueStarts, offset: func(p *partitionState) wire.Offset { return p.start }}
+	starts := d.loadCheckpoint(startsFile)
+	d.startsLost = startsFile.saved == nil
 	recovery := d.loadCheckpoint(&checkpointFile{
 		name: recoveryPointFile, bit: dueRecovery, offset: func(p *partitionState) wire.Offset { return p.recovery }, withZeros: true,
 	})

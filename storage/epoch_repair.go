@@ -93,14 +93,15 @@ var errNoEpoch = fmt.Errorf("%w: no epoch below the recovery point", errCheckpoi
 
 // loadEpochs loads the leader epochs that begin below the recovery point. It ignores later epochs, since their batches
 // may be lost. Recovery reads the batches above the recovery point, and adds the epochs of those that still exist.
-// The result "first" is where the file's first epoch begins, or wire.NoOffset. "verified" is true if the checksum is valid.
-func (l *Log) loadEpochs(durable wire.Offset) (first wire.Offset, verified bool, err error) {
+// The result "first" is the file's first epoch; without one, it begins at wire.NoOffset. "verified" is true if the checksum is valid.
+func (l *Log) loadEpochs(durable wire.Offset) (first EpochStart, verified bool, err error) {
+	first.StartOffset = wire.NoOffset
 	epochs, verified, err := readEpochs(l.dir.fsys, l.path)
 	if err != nil {
-		return wire.NoOffset, false, err
+		return first, false, err
 	}
-	if first = wire.NoOffset; len(epochs) > 0 {
-		first = epochs[0].StartOffset
+	if len(epochs) > 0 {
+		first = epochs[0]
 	}
 	l.epochs.load(epochs, durable)
 	if len(l.epochs.starts) == 0 && durable > l.segments[0].base {

@@ -57,7 +57,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 	// last checkpoint, and then its index files may be incomplete.
 	first := l.segmentIndex(max(r.durable-1, l.segments[0].base))
 	firstEpoch, verified, epochsErr := l.loadEpochs(r.durable)
-	if start, err = r.findStart(start, firstEpoch, verified); err != nil {
+	if start, err = r.findStart(start, firstEpoch.StartOffset, verified); err != nil {
 		return err
 	}
 	r.epochs.log = l
@@ -77,6 +77,9 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 		}
 		r.durable = end
 		l.epochs.truncate(end)
+	}
+	if verified && r.confirmsStart(firstEpoch, end) {
+		start = max(start, firstEpoch.StartOffset)
 	}
 	start = max(start, l.segments[0].base)
 	l.start.Store(int64(min(start, end)))

@@ -53,6 +53,12 @@ func (r *recovery) findStart(checkpointed, firstEpoch wire.Offset, verified bool
 	return firstEpoch, nil
 }
 
+// confirmsStart returns whether the first epoch of a verified file gives the log start, although findStart may have doubted it. That is
+// so if the checkpoint is lost, and the batches have this epoch there: the file then describes these records, and not truncated ones.
+func (r *recovery) confirmsStart(first EpochStart, end wire.Offset) bool {
+	return r.l.dir.startsLost && first.StartOffset <= end && r.l.epochs.at(first.StartOffset) == first.LeaderEpoch
+}
+
 // endsShort returns whether an invalid batch is the last one of the log, and only its end is missing.
 func (r *recovery) endsShort(i int, f *openFile, w *walker, h *record.Header, reason error) (bool, error) {
 	if cut, err := isCutShort(w, h, reason); err != nil || !cut {

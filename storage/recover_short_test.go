@@ -123,3 +123,18 @@ func TestWrongLogStartInCheckpointDeletesAndRevealsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestEpochFileGivesLogStartWithoutCheckpointsOnlyIfBatchesConfirmIt(t *testing.T) {
+	// The other epoch stands for a file from before a truncation below the log start.
+	for epoch, want := range map[wire.LeaderEpoch]wire.Offset{1: 2, 7: 0} {
+		path, segments := stopped(t)
+		must(t, os.WriteFile(filepath.Join(path, logStartFile), []byte("damaged"), 0o600))
+		must(t, os.Remove(filepath.Join(path, recoveryPointFile)))
+		epochs := encodeEpochs([]EpochStart{{LeaderEpoch: epoch, StartOffset: 2}})
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(segments[0]), epochFile), epochs, 0o600))
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(segments[0]), epochSumFile), encodeEpochSum(epochs), 0o600))
+		if got := openLog(t, openDir(t, path), testLogConfig()).StartOffset(); got != want {
+			t.Errorf("log start with batches of epoch 1, and epoch %d in the file = %d, want %d", epoch, got, want)
+		}
+	}
+}
