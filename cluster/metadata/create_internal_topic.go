@@ -54,25 +54,44 @@ var internalTopicKeys = map[string]internalKeys{
 
 // Decide implements Command.
 func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
-	keys, known := internalTopicKeys[c.Name]
-	if !known {
+	if _, known := internalTopicKeys[c.Name]; !known {
 		return refused(wire.Errorf(wire.InvalidTopic, "topic %.300q is not an internal topic", c.Name))
 	}
 	if img.topicByName(c.Name) != nil {
 		return Decision{}
 	}
-	if c.Name == wire.ShareStateTopic && img.ShareVersion() == 0 {
-		return refused(wire.ErrSharesNeedUpgrade)
-	}
-	if err := img.restore.checkName(c.Name); err != nil {
+	d := creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}
+	created, err := d.createInternal(c.Name, wire.TopicID{})
+	if err != nil {
 		return refused(err)
 	}
-	d := creation{img: img, env: env, next: img.nextTopic, room: settings.MaxPartitionsPerRequest}
-	if !wire.IsInternalTopic(c.Name) {
-		if err := d.validateName(c.Name); err != nil {
-			return refused(err)
-		}
+	if c.Name == wire.SchemasTopic {
+		return d.ownCreated(created)
 	}
+	return Decision{Records: []Record{created}}
+}
+
+// validateInternalName checks that the cluster can create an internal topic, or _schemas, now.
+func (d *creation) validateInternalName(name string) error {
+	switch {
+	case !wire.IsInternalTopic(name):
+		return d.validateName(name)
+	case d.img.topicByName(name) != nil:
+		return wire.Errorf(wire.TopicAlreadyExists, "topic %s exists already", name)
+	case name == wire.TransactionsTopic && d.img.TransactionVersion() == 0:
+		return wire.ErrTransactionsNeedUpgrade
+	case name == wire.ShareStateTopic && d.img.ShareVersion() == 0:
+		return wire.ErrSharesNeedUpgrade
+	}
+	return d.img.restore.checkName(name)
+}
+
+// createInternal returns the record of a topic in internalTopicKeys, with the configuration of the brokers.
+func (d *creation) createInternal(name string, id wire.TopicID) (*TopicCreated, error) {
+	if err := d.validateInternalName(name); err != nil {
+		return nil, err
+	}
+	img, keys := d.img, internalTopicKeys[name]
 	src, partitions := d.sources(), int64(1)
 	if keys.partitions != "" {
 		partitions = brokerNumber(keys.partitions, src)
@@ -82,18 +101,14 @@ func (c CreateInternalTopic) Decide(img *Image, env Env) Decision {
 	factor := min(brokerNumber(keys.factor, src), int64(max(1, img.usableBrokers())))
 	assignment, err := d.assignReplicas(wire.NewTopic{Partitions: int32(partitions), ReplicationFactor: int16(factor)})
 	if err != nil {
-		return refused(err)
+		return nil, err
 	}
 	configs := changedSettings([]Setting{
 		{"cleanup.policy", "compact"},
 		{"compression.type", "producer"},
 		{"segment.bytes", strconv.FormatInt(max(minSegmentBytes, brokerNumber(keys.segmentBytes, src)), 10)},
 	}, append(keys.minISRSetting(len(assignment[0]), src), keys.configs...), nil)
-	created := d.topic(c.Name, wire.TopicID{}, configs, assignment)
-	if c.Name == wire.SchemasTopic {
-		return d.ownCreated(created)
-	}
-	return Decision{Records: []Record{created}}
+	return d.topic(name, id, configs, assignment), nil
 }
 
 // minISRSetting returns min.insync.replicas for an internal topic, if a broker key configures it. The setting is always

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -45,11 +46,33 @@ func TestOffsetsTopicUsesConfigurationOfBrokers(t *testing.T) {
 	}
 }
 
+func TestClientCreatesInternalTopicWithConfigurationOfBrokers(t *testing.T) {
+	for _, name := range internalTopics {
+		byBroker, c := newCluster(t, 3), newCluster(t, 3)
+		byBroker.do(CreateInternalTopic{Name: name})
+		asked := CreateTopics{ValidateOnly: true, IDs: []wire.TopicID{{7}}, Topics: []wire.NewTopic{{
+			Name: name, Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{1}},
+			Configs: []wire.ConfigValue{{Name: "retention.ms", Value: new("1")}},
+		}}}
+		for _, step := range []string{"validation", "creation", "retry of the creation"} {
+			got := c.do(asked).([]wire.CreatedTopic)[0]
+			if got.Err != nil || got.Partitions != 50 || got.ReplicationFactor != 3 {
+				t.Fatalf("%s of %s: error %v, %d partitions, %d replicas; want no error, 50 and 3", step, name, got.Err, got.Partitions, got.ReplicationFactor)
+			}
+			asked.ValidateOnly = false
+		}
+		got, want := c.img.topicByName(name), byBroker.img.topicByName(name)
+		if pinned := c.img.pinned(got.number); pinned || !slices.Equal(got.configs, want.configs) {
+			t.Errorf("%s has the configs %v, pinned = %t; want %v, false", name, got.configs, pinned, want.configs)
+		}
+		if err := c.create(name, 1, 1).Err; wire.Code(err) != wire.TopicAlreadyExists {
+			t.Errorf("second creation of %s = %v, want TOPIC_ALREADY_EXISTS", name, err)
+		}
+	}
+}
+
 func TestClientsCannotChangeInternalTopics(t *testing.T) {
 	c := newCluster(t, 1)
-	if created := c.create(wire.OffsetsTopic, 1, 1); wire.Code(created.Err) != wire.InvalidTopic {
-		t.Errorf("creation of the offsets topic by a client = %v, want INVALID_TOPIC_EXCEPTION", created.Err)
-	}
 	if err, _ := c.do(CreateInternalTopic{Name: "orders"}).(error); wire.Code(err) != wire.InvalidTopic {
 		t.Errorf("creation of orders as an internal topic = %v, want INVALID_TOPIC_EXCEPTION", err)
 	}

@@ -65,7 +65,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated},
 			len(rec.Partitions), len(rec.Partitions[0].Replicas))
 		d.records = append(d.records, rec)
-		if len(t.Assignment) > 0 {
+		if len(t.Assignment) > 0 && !wire.IsInternalTopic(t.Name) {
 			placed = append(placed, rec.Topic)
 		}
 	}
@@ -98,6 +98,11 @@ func (d *creation) answer(t *topic, partitions, replicas int) wire.CreatedTopic 
 }
 
 func (d *creation) create(t wire.NewTopic, id wire.TopicID) (*TopicCreated, error) {
+	if wire.IsInternalTopic(t.Name) {
+		// Kafka: applies the request's partitions, replicas and configs. Troupe ignores them: with one replica, or with
+		// cleanup.policy=delete, the topic would lose the offsets or the transactions of all clients.
+		return d.createInternal(t.Name, id)
+	}
 	if err := d.validateName(t.Name); err != nil {
 		return nil, err
 	}

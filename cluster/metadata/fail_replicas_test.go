@@ -81,12 +81,3 @@ func TestFailReplicasIgnoresDeletedTopicsAndRefusesReplicasOfOtherBrokers(t *tes
 		t.Errorf("failed replicas after their topic was deleted = %v, want none", b.failed)
 	}
 }
-
-func TestNamesOfInternalTopicsAreReserved(t *testing.T) {
-	c := newCluster(t, 1)
-	for _, name := range []string{"__consumer_offsets", "__transaction_state"} {
-		if created := c.create(name, 1, 1); !errors.Is(created.Err, wire.InvalidTopic) {
-			t.Errorf("creation of %s by a client = %+v, want INVALID_TOPIC_EXCEPTION", name, created)
-		}
-	}
-}
