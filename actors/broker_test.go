@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-func TestProduceWithAcksAllIsAnsweredAfterTheFsync(t *testing.T) {
+func TestProduceToOneReplicaIsAnsweredAfterTheFsync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, crashfs.New())
 		defer c.end()
@@ -27,15 +27,16 @@ func TestProduceWithAcksAllIsAnsweredAfterTheFsync(t *testing.T) {
 		c.produce(&r, 1, topic, wire.AcksAll, recordsOf(3, wire.NoProducer, 0))
 		c.produce(&r, 2, topic, wire.AcksLeader, recordsOf(2, wire.NoProducer, 0))
 		r.none(t, 1)
-		if reply := r.one(t, 2); reply.Err != nil || reply.BaseOffset != 3 {
-			t.Fatalf("reply to acks=1 before any fsync = %+v, want offset 3", reply)
-		}
+		r.none(t, 2)
 		if f := c.Fetch(&wire.Fetch{Topic: topic, CurrentEpoch: wire.NoEpoch, LastFetchedEpoch: wire.NoEpoch, MaxBytes: 1 << 20}); f.HighWatermark != 0 || f.Records.Length != 0 {
 			t.Fatalf("fetch before the fsync = %+v, want high watermark 0 and no records", f)
 		}
 		gate.Release()
 		if reply := r.one(t, 1); reply.Err != nil || reply.BaseOffset != 0 {
 			t.Fatalf("reply to acks=all after the fsync = %+v, want offset 0", reply)
+		}
+		if reply := r.one(t, 2); reply.Err != nil || reply.BaseOffset != 3 {
+			t.Fatalf("reply to acks=1 after the fsync = %+v, want offset 3", reply)
 		}
 		f := c.Fetch(&wire.Fetch{Topic: topic, CurrentEpoch: wire.NoEpoch, LastFetchedEpoch: wire.NoEpoch, MaxBytes: 1 << 20})
 		defer f.Records.Release()

@@ -15,7 +15,7 @@
 //	reading.go, offsets.go        fetches and requests for offsets, which bypass the mailboxes
 //	replica.go                    the replica actor; messages.go has the messages of all actors
 //	leading.go, following.go      what a replica does as a leader, and as a follower
-//	streams.go, parked.go         how a leader sends batches to followers, and when it answers requests with acks=all
+//	streams.go, parked.go         how a leader sends batches to followers, and when it answers producers
 //	catch_up.go, link_room.go     how it reads pieces for a follower that is behind, in turns with the other leaders
 //	transactions.go               how transactions begin and end in a partition
 //	shares.go, share_*.go         share groups that read a partition; dead_letters.go copies records that they cannot process

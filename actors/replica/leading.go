@@ -128,7 +128,7 @@ func (r *replicaActor) onPosition(m *wire.Position) {
 	}
 }
 
-// onProduce appends a batch, or answers with an error. With acks=all the answer waits for the high watermark.
+// onProduce appends a batch, or answers with an error. settle decides when the producer gets its acknowledgement.
 func (r *replicaActor) onProduce(m *produceMsg) {
 	err := r.admit(m)
 	if m.enlists != nil {
@@ -165,8 +165,8 @@ func (r *replicaActor) onProduce(m *produceMsg) {
 	effects := r.leader.Appended(end, r.sys.Now())
 	r.pushTail(m, end)
 	m.Buffer.Release()
-	r.settle(m, end)
 	r.perform(effects)
+	r.settle(m, end)
 }
 
 // refuse answers a batch that was not appended.
@@ -272,6 +272,7 @@ func (r *replicaActor) onLogSynced(msg *logSynced) {
 		return
 	}
 	r.perform(r.leader.Synced(msg.upTo))
+	r.acknowledgeUpTo(&r.flushing, msg.upTo)
 }
 
 func (r *replicaActor) onApplyRetention() {

@@ -136,12 +136,14 @@ func (r *replicaActor) appendMirrored(m *produceMsg) error {
 		return wire.Errorf(wire.OffsetOutOfRange, "the batches continue offset %d, but the log ends at %d", m.base, r.log.EndOffset())
 	}
 	effects, err := r.appendUnchecked(m.Batches)
-	if err == nil {
-		r.pushTail(m, r.accounted)
-		r.settle(m, r.accounted)
+	if err != nil {
+		r.perform(effects)
+		return err
 	}
+	r.pushTail(m, r.accounted)
 	r.perform(effects)
-	return err
+	r.settle(m, r.accounted)
+	return nil
 }
 
 // appendUnchecked appends batches as a follower does. Even with an error, it may have appended the first ones.

@@ -1,22 +1,30 @@
 package replica
 
 import (
+	"slices"
+	"time"
+
 	"github.com/troupe-mq/troupe/actors/planted"
+	"github.com/troupe-mq/troupe/cluster/replica"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // This file has the methods with which a leader answers producers. With acks=all, a batch is parked until the high
-// watermark has passed it, its deadline is reached, or the replica no longer leads. The rules are in
-// cluster/replica/parked.go.
+// watermark has passed it, its deadline is reached, or the replica no longer leads. With acks=1, a batch may be parked
+// until the leader has flushed it. The rules are in cluster/replica/parked.go and min_isr.go.
 
 // settle answers a produce request, or parks it until it may be answered. The argument "end" is the offset after the request's batch.
+// The caller has performed the effects of the append, so readers see a new high watermark before the producer gets its answer.
 func (r *replicaActor) settle(m *produceMsg, end wire.Offset) {
-	if m.Acks != wire.AcksAll || planted.AckBeforeISR || end <= r.leader.HighWatermark() {
+	switch {
+	case r.leader.AwaitsFlush(m.Acks, end):
+		r.flushing.Add(end, time.Time{}, m) // as in Kafka, the timeout of a request applies only to acks=all
+	case m.Acks != wire.AcksAll || planted.AckBeforeISR || end <= r.leader.HighWatermark():
 		r.acknowledge(m)
-		return
+	default:
+		r.parked.Add(end, m.Deadline, m)
+		r.deadline.Set(m.Deadline)
 	}
-	r.parked.Add(end, m.Deadline, m)
-	r.deadline.Set(m.Deadline)
 }
 
 func (r *replicaActor) acknowledge(m *produceMsg) {
@@ -27,8 +35,13 @@ func (r *replicaActor) acknowledge(m *produceMsg) {
 func (r *replicaActor) advanced(highWatermark wire.Offset) {
 	r.log.SetHighWatermark(highWatermark)
 	r.publish()
+	r.acknowledgeUpTo(&r.parked, highWatermark)
+}
+
+// acknowledgeUpTo answers the waiting producers whose batches end at or before an offset.
+func (r *replicaActor) acknowledgeUpTo(waiting *replica.Parked[*produceMsg], offset wire.Offset) {
 	for {
-		m, ok := r.parked.Next(highWatermark)
+		m, ok := waiting.Next(offset)
 		if !ok {
 			break
 		}
@@ -49,7 +62,7 @@ func (r *replicaActor) onDeadline() {
 // appended before the coordinator has confirmed their transactions.
 func (r *replicaActor) failParked(why error, leader wire.LeaderHint) {
 	reply := refused(why, leader)
-	for _, m := range r.parked.Drain() {
+	for _, m := range slices.Concat(r.parked.Drain(), r.flushing.Drain()) {
 		m.answer(reply)
 	}
 	for _, m := range r.guards.Drain() {

@@ -58,9 +58,10 @@ type replicaActor struct {
 	mirror   *mirror.Topic     // while leading a topic that is or was mirrored
 
 	guards   *replica.Guards[*produceMsg] // while leading: batches that wait until they may open a transaction
-	parked   replica.Parked[*produceMsg]
-	shares   shareGroups  // while leading: the share groups that read the partition
-	deadline system.Alarm // sends a deadlineTick when a parked Produce request expires
+	parked   replica.Parked[*produceMsg]  // batches with acks=all that wait for the high watermark
+	flushing replica.Parked[*produceMsg]  // batches with acks=1 that wait for this replica's fsync
+	shares   shareGroups                  // while leading: the share groups that read the partition
+	deadline system.Alarm                 // sends a deadlineTick when a parked Produce request expires
 }
 
 // replicaConfig lists what a replica actor needs.
@@ -261,11 +262,13 @@ func (r *replicaActor) hint() wire.LeaderHint {
 	return wire.LeaderHint{Broker: r.follower.Leader(), LeaderEpoch: r.epoch}
 }
 
-// leave ends the present role. Waiting producers get an error, with the next leader if it is known.
+// leave ends the present role. Waiting producers get an error, with the next leader if it is known. Those with acks=1 get an
+// acknowledgement: their batches are appended, and a retry would store them twice.
 func (r *replicaActor) leave(next wire.LeaderHint) {
 	if r.leader != nil {
 		r.streams.end()
 		r.log.KeepDeletions(math.MaxInt64)
+		r.acknowledgeUpTo(&r.flushing, math.MaxInt64)
 		r.failParked(wire.NotLeaderOrFollower, next)
 		r.shares.leave(next)
 		r.leader, r.proposed, r.guards = nil, nil, nil

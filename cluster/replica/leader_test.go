@@ -88,6 +88,38 @@ func TestLeaderRejectsAcksAllBelowMinISR(t *testing.T) {
 	}
 }
 
+func TestAcksLeaderAwaitsFlushOnlyIfLeaderCommitsAlone(t *testing.T) {
+	one, two := []wire.BrokerID{1}, []wire.BrokerID{1, 2}
+	for name, c := range map[string]struct {
+		replicas, isr []wire.BrokerID
+		minISR        int
+		fsync         bool
+		acks          wire.Acks
+		want          bool
+	}{
+		"one replica":                      {one, one, 1, true, wire.AcksLeader, true},
+		"one replica, minimum of two":      {one, one, 2, true, wire.AcksLeader, true},
+		"ISR has shrunk to the leader":     {two, one, 1, true, wire.AcksLeader, true},
+		"ISR has shrunk below its minimum": {two, one, 2, true, wire.AcksLeader, false},
+		"follower in sync":                 {two, two, 1, true, wire.AcksLeader, false},
+		"durability=replicated":            {one, one, 1, false, wire.AcksLeader, false},
+		"acks=0":                           {one, one, 1, true, wire.AcksNone, false},
+	} {
+		leadership := single(c.fsync)
+		leadership.Replicas, leadership.ISR, leadership.MinISR = c.replicas, c.isr, c.minISR
+		leadership.Incarnations, leadership.Eligible = []wire.Incarnation{1, 1}, []bool{true, true}
+		l, _ := NewLeader(leadership, LogState{}, t0)
+		l.Appended(3, t0)
+		if got := l.AwaitsFlush(c.acks, 3); got != c.want {
+			t.Errorf("%s: AwaitsFlush after the append = %v, want %v", name, got, c.want)
+		}
+		l.Synced(3)
+		if l.AwaitsFlush(c.acks, 3) {
+			t.Errorf("%s: AwaitsFlush for a duplicate of a flushed batch = true, want false", name)
+		}
+	}
+}
+
 func TestMinISRIsAtMostReplicationFactor(t *testing.T) {
 	leadership := single(true)
 	leadership.MinISR = 2

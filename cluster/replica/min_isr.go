@@ -13,6 +13,16 @@ func (l *Leader) Admit(acks wire.Acks) error {
 	return nil
 }
 
+// AwaitsFlush reports whether the answer to a batch with acks=1 waits for the leader's fsync. The argument "end" is the offset
+// after the batch.
+//
+// A leader that is alone in a sufficient ISR commits with its own fsync. Kafka's high watermark then has the batch before the
+// answer, and clients rely on that. The answer never waits for the high watermark itself, because the ISR may change meanwhile.
+func (l *Leader) AwaitsFlush(acks wire.Acks, end wire.Offset) bool {
+	commitsAlone := len(l.leadership.ISR) == 1 && l.canCommit()
+	return acks == wire.AcksLeader && commitsAlone && end > max(l.highWatermark, safeEnd(l.leadership.Fsync, l.end, l.flushed))
+}
+
 // minISR returns how many in-sync replicas a commit needs.
 func (l *Leader) minISR() int { return min(max(l.leadership.MinISR, 1), len(l.leadership.Replicas)) }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Parked holds produce requests with acks=all. Each request waits until the high watermark reaches an offset. The requests are sorted
-// by these offsets. T is what the actor needs to answer a request. Fetches wait in wire.Parking.
+// Parked holds produce requests. Each request waits until the high watermark, or the flushed offset, reaches an offset. The requests are
+// sorted by these offsets. T is what the actor needs to answer a request. Fetches wait in wire.Parking.
 type Parked[T any] struct {
 	waiting []parked[T] // sorted by parked.end, ascending
 	first   int         // waiting[first] is the next request; the elements before it are empty
@@ -22,7 +22,7 @@ type parked[T any] struct {
 // Len returns the number of waiting requests.
 func (p *Parked[T]) Len() int { return len(p.waiting) - p.first }
 
-// Add parks a request until the high watermark has reached the given offset.
+// Add parks a request until Next is called with at least the given offset.
 //
 // Requests usually arrive in the order of their offsets. The only exception is a request with a duplicate of an earlier batch. Add
 // inserts such a request before those with higher offsets.
@@ -38,9 +38,9 @@ func (p *Parked[T]) Add(end wire.Offset, deadline time.Time, request T) {
 	}
 }
 
-// Next removes and returns the request with the smallest offset, if this offset is at most highWatermark.
-func (p *Parked[T]) Next(highWatermark wire.Offset) (request T, ok bool) {
-	if p.Len() == 0 || p.waiting[p.first].end > highWatermark {
+// Next removes and returns the request with the smallest offset, if this offset is at most reached.
+func (p *Parked[T]) Next(reached wire.Offset) (request T, ok bool) {
+	if p.Len() == 0 || p.waiting[p.first].end > reached {
 		return request, false
 	}
 	request = p.waiting[p.first].request

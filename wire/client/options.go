@@ -15,7 +15,7 @@ type Acks = wire.Acks
 // Levels of acknowledgement. With AcksLeader and AcksNone, a producer is not idempotent: a retry may write a record twice.
 const (
 	AcksAll    = wire.AcksAll    // every in-sync replica has the record, fsynced if the topic has durability=fsync
-	AcksLeader = wire.AcksLeader // the leader has appended the record
+	AcksLeader = wire.AcksLeader // the leader has appended the record, and committed it if that needs no follower
 	AcksNone   = wire.AcksNone   // the client has sent the record; the offset is unknown
 )
 
