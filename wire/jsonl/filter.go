@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/big"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/schema"
 )
 
@@ -57,7 +59,7 @@ func ParseFilter(text string, now time.Time) (Filter, error) {
 	}
 	f.steps, f.path = steps, cmp.Or(strings.Join(steps, "."), "@this")
 	switch c := f.constant; {
-	case c == "" && strings.ContainsAny(f.operator, "<>"):
+	case c == "" && f.orders():
 		return Filter{}, errFilterForm
 	case strings.HasPrefix(c, `"`):
 		if f.quoted = true; json.Unmarshal([]byte(c), &f.constant) != nil {
@@ -89,12 +91,16 @@ func (f Filter) Match(document []byte) (bool, error) {
 	}
 	value := unwrap(gjson.GetBytes(document, f.path), f.constant)
 	order, err := f.compare(value)
-	if !value.Exists() && f.isUndecoded(document) {
-		err = ErrUndecoded
-	}
-	ordered := strings.ContainsAny(f.operator, "<>")
 	switch {
-	case errors.Is(err, errOtherType) && (!ordered || value.Type == gjson.Null):
+	case !value.Exists() && f.isUndecoded(document):
+		err = ErrUndecoded
+	case err != nil && f.operator == "!=" && !f.mayEqual(value):
+		return true, nil
+	case err != nil && f.orders() && f.hasFormOf(value.Str):
+		order, err = strings.Compare(value.Str, f.constant), nil
+	}
+	switch {
+	case errors.Is(err, errOtherType) && (!f.orders() || value.Type == gjson.Null):
 		return f.operator == "!=", nil
 	case err != nil:
 		return false, fmt.Errorf("the field %s cannot be compared with %s: %w", f.field, f.constant, err)
@@ -106,6 +112,36 @@ func (f Filter) Match(document []byte) (bool, error) {
 		return f.operator[0] == '>', nil
 	}
 	return strings.HasSuffix(f.operator, "="), nil
+}
+
+func (f Filter) orders() bool { return strings.ContainsAny(f.operator, "<>") }
+
+// mayEqual reports whether a value that cannot be compared with the constant could still mean the same.
+func (f Filter) mayEqual(value gjson.Result) bool {
+	if value.Type != gjson.JSON {
+		return f.mayEqualTime(cmp.Or(value.Str, value.Raw))
+	}
+	// An object with one field may be an Avro union with a named type, such as {"Color":"RED"}.
+	fields := value.Map()
+	if len(fields) != 1 || f.constant == "" {
+		return false
+	}
+	only := slices.Collect(maps.Values(fields))[0]
+	order, err := f.compare(only)
+	return err == nil && order == 0
+}
+
+// hasFormOf reports whether a text begins like the constant, except for its digits. Then the order of their bytes is that of
+// their meanings, even if one of them is no valid time or duration: 2026-02-11_08 is after 2026-01-31, and before 2026-13.
+func (f Filter) hasFormOf(text string) bool {
+	bothTimes := f.moment.kind != noMoment && parseMoment(text).kind != noMoment
+	if f.numeric || bothTimes || len(text) < len(f.constant) {
+		return false
+	}
+	isDigit := func(c byte) bool { return c >= '0' && c <= '9' }
+	return slices.EqualFunc([]byte(f.constant), []byte(text[:len(f.constant)]), func(a, b byte) bool {
+		return a == b || isDigit(a) && isDigit(b)
+	})
 }
 
 // ErrUndecoded means that the field of a filter is in a part of the document that is only bytes.
@@ -152,7 +188,7 @@ func (f Filter) isTime() bool { return f.moment.kind != noMoment || f.duration !
 // compareString compares a string with a constant that has no quotes.
 func (f Filter) compareString(text string) (order int, err error) {
 	isText := !f.numeric && !f.isTime()
-	if isText && !strings.ContainsAny(f.operator, "<>") {
+	if isText && !f.orders() {
 		return strings.Compare(text, f.constant), nil
 	}
 	if at := parseMoment(text); at.kind != noMoment {
@@ -163,6 +199,11 @@ func (f Filter) compareString(text string) (order int, err error) {
 			return 0, errNeedsDuration
 		}
 		return cmp.Compare(duration, *f.duration), nil
+	}
+	if f.duration != nil && f.orders() { // only here is a text such as 3D or PT5S certainly meant as a duration
+		if duration, err := amount.Duration(text); err == nil {
+			return cmp.Compare(duration, *f.duration), nil
+		}
 	}
 	if !isText {
 		return 0, errOtherType

@@ -56,7 +56,7 @@ func TestFilterComparesByMeaningOrNamesCause(t *testing.T) {
 			"long=1769850000000", "name!=5s", "name<Bo", "tags!=[]", "tags!=null", "any.@type=x/Note",
 		},
 		"false":              {"at>2026-01-31T09:00:00Z", `at="2026-01-31T09:00:00Z"`, "at<-3h", "gone<-1h", "union!=-2.5", "name=1", "n=x"},
-		"it is a time;":      {"at>1769850000", "at=2026", "at>yesterday", "at<1h", "at>09:00", "at>2026-02-30"},
+		"it is a time;":      {"at>1769850000", "at=2026", "at>yesterday", "at<1h", "at>09:00", "at>2026-1-5", "at!=1769850000"},
 		"without a zone":     {"local>2026-01-31T09:00:00Z", "local<-1h"},
 		"time of day":        {"clock>2026-01-31"},
 		"is a duration":      {"took>5", "took!=120"},
@@ -70,6 +70,56 @@ func TestFilterComparesByMeaningOrNamesCause(t *testing.T) {
 				t.Errorf("filter %s: result = %q, want %q", text, got, want)
 			}
 		}
+	}
+}
+
+func TestFilterAnswersIfAllReadingsAgree(t *testing.T) {
+	for _, c := range []struct{ value, holds, fails, open string }{ // conditions without their field, separated by blanks
+		{`{"code":500}`, `!="" != !=none !=0 !=5s !=2026-01-31`, ``, `!=500`},
+		{`{"message":""}`, `!="" !=`, ``, ``},
+		{`{}`, `!="" !=0`, `!={}`, ``},
+		{`["no disk"]`, `!="" != !=0 !=none`, ``, ``},
+		{`"2026-02-11T08:00:00Z"`, `!=0 !=5s !=09:00 <2026-13 >=2026-02-1 <2026-02-11T24:00`, `>2026-02-30`, `!=1770796800`},
+		{`"2026-02-11"`, `>=2026-01-31T00:00:00Z <2026-03-01T00:00:00+01:00 !=2026-01-31T00:00:00Z >-1h`, `<-1h`, `>2026-02-10T20:00:00Z`},
+		{`"2026-02-11 08:00:00 IST"`, `>=2026-01-31 >2026-02-10T17:59:59Z <2026-02-11T20:00:01Z`, ``, `>2026-02-10T18:00:00Z <2026-02-11T20:00:00Z`},
+		{`"2026-02-11_08-00"`, `>=2026-01-31 <2026-03`, `<2026-01-31 =2026-02-11`, ``},
+		{`"0000-00-00 00:00:00"`, `<2026-01-31`, ``, ``},
+		{`"09:30:00Z"`, `>=09:00`, `>10:00`, ``},
+		{`"120s"`, `!=0 !=7 !=2026-01-31`, ``, `!=120000 !=2`},
+		{`7`, `!=5s !=2026-01-31`, ``, `!=7d`},
+		{`"PT9S"`, `>PT5S <PT10S >5s`, `>1m`, ``},
+		{`"7d"`, `>=1d <10d !=7D`, ``, ``},
+		{`"P1"`, `>P0 !=P0`, `<=P0`, ``},
+	} {
+		for want, conditions := range map[string]string{"true": c.holds, "false": c.fails, "cannot be compared": c.open} {
+			for condition := range strings.FieldsSeq(conditions) {
+				if got := verdict(t, "x"+condition, []byte(`{"x":`+c.value+`}`)); !strings.Contains(got, want) {
+					t.Errorf("filter x%s for %s: result = %q, want %q", condition, c.value, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestFilterComparesTimesWithZoneNames(t *testing.T) {
+	texts := []string{
+		"2026-02-11 08:00:00 UTC", "2026-02-11 08:00:00.000 GMT", "2026-02-11T08:00Z[UTC]", "2026-02-11t08:00:00z",
+		"2026-02-11T09:00:00+01:00[Europe/Paris]", "2026-02-11T05:00:00.000000000-03:00[America/Argentina/Buenos_Aires]",
+		"2026-02-11T09:00+01:00[GMT+01:00]", "2026-02-11 09:00:00 +0100", "2026-02-11 09:00 +0100", "2026-02-11 09:00:00 GMT+01:00",
+		"2026-02-11 09:00:00 +0100 CET m=+0.001", "2026-02-11 12:00:00 +0400 +04", "2026-02-11 09:00:00 CET", "2026-02-11 00:00:00 PST",
+	}
+	if _, err := time.LoadLocation("Europe/Paris"); err == nil {
+		texts = append(texts, "2026-02-11 09:00:00 Europe/Paris", "2026-02-11T09:00[Europe/Paris]")
+	}
+	for _, text := range texts {
+		for condition, value := range map[string]string{".=2026-02-11T08:00:00Z": text, ".>=2026-01-31": text, ".=" + text: "2026-02-11T08:00:00Z"} {
+			if got := verdict(t, condition, []byte(`"`+value+`"`)); got != "true" {
+				t.Errorf("filter %s for %s: result = %q, want true", condition, value, got)
+			}
+		}
+	}
+	if got := verdict(t, ".=2026-02-11 08:00:00 CST", []byte(`"2026-02-11 08:00:00 IST"`)); got != "false" {
+		t.Errorf("equality of the same clock in two unknown zones = %q, want false", got)
 	}
 }
 
