@@ -120,10 +120,11 @@ var (
 // The batch needs no earlier validation.
 //
 // Check may change the bytes in place: it sets the timestamp if the topic uses LogAppendTime, and corrects a wrong largest
-// timestamp. If the topic has another codec than the batch, Check returns a recompressed copy.
+// timestamp. If the topic has another codec than the batch, or Java's client could not read the batch, Check returns a
+// recompressed copy.
 //
-// Check reads all records of an uncompressed batch. It decompresses a batch only if the topic requires it, or if the
-// header is implausible: see needsRecords and implausible. Of all other compressed batches, it checks only the header and
+// Check reads all records of an uncompressed batch. It decompresses a batch only for such a copy, if the topic requires it, or if the
+// header is implausible: see needsRecords and implausible. Of all other compressed batches, it checks only the headers and
 // the checksum. If the records of such a batch are malformed, although the checksum is valid, only consumers find the error.
 //
 // Kafka: decompresses every batch, and so checks all timestamps. Troupe does so if limits.CheckCompressed is set.
@@ -163,6 +164,7 @@ func (c *Checker) check(batches []byte, limits *wire.RecordLimits, ids *idWalk, 
 	}
 
 	records := batch[HeaderBytes:]
+	recode = recode || !portable(h.Codec(), records)
 	walked, needed := true, ids != nil || needsRecords(limits, recode)
 	switch {
 	case h.Codec() == None:
@@ -200,14 +202,15 @@ func (c *Checker) check(batches []byte, limits *wire.RecordLimits, ids *idWalk, 
 		h.Attributes = h.Attributes&^AttributeCodec | int16(target)
 		batch = encode(nil, &h, limits.CompressionLevel, records)
 		if len(batch) > limits.MaxBatchBytes {
-			return Checked{}, tooLarge(len(batch), limits)
+			return Checked{}, wire.Errorf(wire.MessageTooLarge,
+				"the broker had to recompress the batch, and then %s", wire.Sentence(tooLarge(len(batch), limits)))
 		}
 	}
 	return checked(batch, recode, &w, limits.LogAppendTime, nowMillis), nil
 }
 
-// needsRecords reports whether a topic needs the records of every compressed batch. recode says whether the topic has
-// another codec than the batch.
+// needsRecords reports whether a topic needs the records of every compressed batch. recode says whether the batch must be
+// recompressed.
 func needsRecords(limits *wire.RecordLimits, recode bool) bool {
 	return recode || limits.Compacted || limits.CheckCompressed
 }

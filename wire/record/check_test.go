@@ -260,13 +260,13 @@ func TestCheckRequiresKeysForCompactedTopic(t *testing.T) {
 
 func TestCheckDecompressesOnlyIfNeeded(t *testing.T) {
 	for codec := Gzip; codec <= Zstd; codec++ {
-		rubbish := changed(produced(None, 3), func(h *Header) { h.Attributes = int16(codec) })
+		rubbish := changed(produced(codec, 3), func(h *Header) { h.Count++; h.LastOffsetDelta++ })
 		if _, err := Check(rubbish, defaultLimits, now); err != nil {
-			t.Errorf("Check of a %v batch with invalid compressed data = %v, want no error, because Check does not decompress this batch", codec, err)
+			t.Errorf("Check of a %v batch that lacks a record = %v, want no error, because Check does not decompress this batch", codec, err)
 		}
 		compacted := with(func(l *wire.RecordLimits) { l.Compacted = true })
-		if _, err := Check(rubbish, compacted, now); wire.Code(err) != wire.CorruptMessage {
-			t.Errorf("Check of a %v batch with invalid compressed data for a compacted topic = %v, want CORRUPT_MESSAGE", codec, err)
+		if _, err := Check(rubbish, compacted, now); wire.Code(err) != wire.InvalidRecord {
+			t.Errorf("Check of a %v batch that lacks a record, for a compacted topic = %v, want INVALID_RECORD", codec, err)
 		}
 	}
 }
@@ -338,7 +338,7 @@ func TestCheckLimitsRecompressedBatch(t *testing.T) {
 }
 
 func TestCheckDoesNotAllocate(t *testing.T) {
-	for _, codec := range []Codec{None, Zstd} {
+	for _, codec := range []Codec{None, Gzip, Snappy, LZ4, Zstd} {
 		batch := produced(codec, 100)
 		if n := testing.AllocsPerRun(20, func() {
 			if _, err := Check(batch, defaultLimits, now); err != nil {

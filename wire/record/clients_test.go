@@ -66,6 +66,9 @@ func TestBatchesOfRealClientsAreRead(t *testing.T) {
 				}
 				checkClientRecords(t, client, all(t, c.Batches))
 			}
+			if !portable(codec, batch[HeaderBytes:]) {
+				t.Error("portable = false, want that the batch needs no recompression")
+			}
 			if h, _ := ParseHeader(batch); h.Codec() != codec {
 				t.Errorf("codec of the batch = %v, want %v", h.Codec(), codec)
 			}

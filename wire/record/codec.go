@@ -104,8 +104,8 @@ func MemoryToRead(batch []byte, limit int) int64 {
 	case err != nil || h.Codec() == None:
 		return 0
 	case h.Codec() == Zstd: // can exceed bestRatio
-		most, _ := zstdMost(batch[HeaderBytes:])
-		return int64(min(limit, most))
+		frames, _ := zstdFramesOf(batch[HeaderBytes:])
+		return int64(min(limit, frames.most))
 	}
 	return DecompressedBytes(len(batch), limit)
 }
@@ -203,10 +203,14 @@ func decompressGzip(src []byte, limit int) (*wire.Buffer, error) {
 	if err := s.gz.Reset(&s.in); err != nil {
 		return nil, ErrCompressed
 	}
-	b, n := firstRoom(src, limit), 0
-	for {
+	return readAll(&s.gz, firstRoom(src, limit), limit)
+}
+
+// readAll reads at most limit bytes from a decoder. It returns them in b or in a larger buffer. After an error, b is released.
+func readAll(r io.Reader, b *wire.Buffer, limit int) (*wire.Buffer, error) {
+	for n := 0; ; {
 		if n == len(b.Bytes) {
-			if n == limit && atEnd(&s.gz) {
+			if n == limit && atEnd(r) {
 				return b, nil
 			}
 			var err error
@@ -214,7 +218,7 @@ func decompressGzip(src []byte, limit int) (*wire.Buffer, error) {
 				return nil, err
 			}
 		}
-		k, err := s.gz.Read(b.Bytes[n:])
+		k, err := r.Read(b.Bytes[n:])
 		n += k
 		if errors.Is(err, io.EOF) {
 			b.Bytes = b.Bytes[:n]

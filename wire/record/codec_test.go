@@ -93,6 +93,9 @@ func TestLZ4FramesWithAllOptionsAreRead(t *testing.T) {
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
+		if !portable(LZ4, frame.Bytes()) {
+			t.Errorf("portable for a frame with options %v = false, want true", options)
+		}
 		got, err := decompress(LZ4, frame.Bytes(), len(plain))
 		if err != nil || !bytes.Equal(got.Bytes, plain) {
 			t.Errorf("decompression of a frame with options %v: error %v, want the original bytes", options, err)
@@ -187,15 +190,16 @@ func TestFalseSizeInCompressedDataAllocatesLittle(t *testing.T) {
 		{"xerial with half a length", Snappy, append(bytes.Clone(xerialHeader), 0, 0)},
 		{"LZ4 block of 2 GiB", LZ4, append(bytes.Clone(lz4Header), 0xff, 0xff, 0xff, 0x7f, 0)},
 		{"LZ4 with a content size of 2^63", LZ4, []byte{4, 0x22, 0x4d, 0x18, 0x68, 0x70, 0, 0, 0, 0, 0, 0, 0, 0x80, 0x82}},
-		{"LZ4 with a dictionary, without blocks", LZ4, []byte{4, 0x22, 0x4d, 0x18, 0x61, 0x70, 0, 0, 0, 0, 0x82, 0, 0, 0, 0}},
+		{"LZ4 that refers to a dictionary", LZ4, append(lz4With(nil, 0x61, 0x70, 1, 0, 0, 0)[:11], 5, 0, 0, 0, 0, 9, 0, 0x10, 'x', 0, 0, 0, 0)},
 		{"LZ4 without an end", LZ4, lz4Header},
 		{"LZ4 rubbish in a block of up to 4 MiB", LZ4, []byte{4, 0x22, 0x4d, 0x18, 0x60, 0x70, 0x73, 4, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0}},
 		{"LZ4 block larger than the frame says", LZ4, lz4Oversize},
-		{"LZ4 with a dictionary, otherwise valid", LZ4, lz4WithDictionary},
+		{"LZ4 with the flag of a dictionary, but no id", LZ4, lz4WithDictionary},
 		{"zstd, a thousand bad blocks", Zstd, append(append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0x58},
 			bytes.Repeat([]byte{12, 0, 0, 0xff}, 1000)...), 1, 0, 0)},
 		{"zstd content of 60 MiB, empty block", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0xa0, 0, 0, 0xc0, 3, 1, 0, 0}},
-		{"zstd window of 1 GiB", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0xa0, 1, 0, 0}},
+		{"zstd window of 1 GiB, bad block", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0xa0, 13, 0, 0, 0xff}},
+		{"zstd window of 4 GiB", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0xb0, 1, 0, 0}},
 		{"zstd without blocks", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0x58}},
 		{"zstd, reserved block", Zstd, []byte{0x28, 0xb5, 0x2f, 0xfd, 0, 0x58, 7, 0, 0}},
 		{"zstd, skippable frame of 4 GiB", Zstd, []byte{0x50, 0x2a, 0x4d, 0x18, 0xff, 0xff, 0xff, 0xff}},

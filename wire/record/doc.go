@@ -24,6 +24,7 @@
 //	walk.go      fast validation of uncompressed records
 //	builder.go   building batches; rewrite.go copies a batch without some of its records, for compaction
 //	codec.go     compression, with gzip; the other codecs are in snappy.go, lz4.go and zstd.go
+//	portable.go  which compressed data Java's client can read
 //	aborted.go   finding the records of aborted transactions
 //	filter.go    which batches a consumer gets; lent.go reads the headers of batches in a file, and joins parts of it
 //	partition.go the partition of a key

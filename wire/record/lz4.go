@@ -10,17 +10,22 @@ import (
 )
 
 // An LZ4 frame has a descriptor and then blocks. Each block begins with its length, and a length of 0 marks the end of the
-// blocks. Java's client reads only frames with independent blocks. This package also reads linked blocks, which refer to bytes
-// of earlier blocks. It ignores the checksums of the frame, since the batch has its own checksum.
+// blocks. Java's client reads only one frame with independent blocks. This package also reads linked blocks, which refer to bytes
+// of earlier blocks, and several frames. It ignores the checksums of a frame, since the batch has its own checksum.
 const (
-	lz4Magic = 0x184D2204
+	lz4Magic          = 0x184D2204
+	lz4SkippableMagic = 0x184D2A50 // begins a frame without data; the lowest four bits are free
 
 	lz4Version        = 0x40
 	lz4VersionMask    = 0xC0
 	lz4BlocksAlone    = 0x20
 	lz4BlockChecksums = 0x10
 	lz4ContentSize    = 0x08
+	lz4FrameChecksum  = 0x04
+	lz4ReservedFlag   = 0x02
 	lz4Dictionary     = 0x01
+
+	lz4ReservedSizeBits = 0x8F // in the byte after the flags
 
 	lz4Stored     = 1 << 31 // bit in the length of an uncompressed block
 	lz4BlockBytes = 64 << 10
@@ -80,7 +85,7 @@ func appendLZ4Block(dst, block []byte, compressBlock func(src, dst []byte) (int,
 }
 
 func decompressLZ4(src []byte, limit int) (*wire.Buffer, error) {
-	frame, src, ok := parseLZ4Header(src)
+	frame, src, ok := nextLZ4Frame(src)
 	if !ok {
 		return nil, ErrCompressed
 	}
@@ -91,7 +96,10 @@ func decompressLZ4(src []byte, limit int) (*wire.Buffer, error) {
 			break
 		}
 		if block == nil {
-			b.Bytes = b.Bytes[:n]
+			if frame, src, ok = nextLZ4Frame(rest[min(len(rest), frame.trailerBytes):]); ok {
+				continue
+			}
+			b.Bytes = b.Bytes[:n] // like Java's client, ignore other bytes after a frame
 			return b, nil
 		}
 		src = rest
@@ -105,9 +113,19 @@ func decompressLZ4(src []byte, limit int) (*wire.Buffer, error) {
 }
 
 type lz4Frame struct {
-	blockBytes int  // largest decompressed block
-	linked     bool // blocks may refer to earlier ones
-	checksums  bool // a checksum follows each block
+	blockBytes   int  // largest decompressed block
+	linked       bool // blocks may refer to earlier ones
+	checksums    bool // a checksum follows each block
+	trailerBytes int  // size of the checksum after the end of the blocks; 0 without one
+}
+
+// nextLZ4Frame is like parseLZ4Header, but first passes skippable frames.
+func nextLZ4Frame(b []byte) (frame lz4Frame, rest []byte, ok bool) {
+	for len(b) >= 8 && binary.LittleEndian.Uint32(b)&^0xF == lz4SkippableMagic {
+		size := min(uint64(binary.LittleEndian.Uint32(b[4:])), uint64(len(b)-8))
+		b = b[8+size:]
+	}
+	return parseLZ4Header(b)
 }
 
 func parseLZ4Header(b []byte) (frame lz4Frame, rest []byte, ok bool) {
@@ -115,21 +133,28 @@ func parseLZ4Header(b []byte) (frame lz4Frame, rest []byte, ok bool) {
 		return lz4Frame{}, nil, false
 	}
 	flags, class := b[4], b[5]>>4&7
-	if flags&lz4VersionMask != lz4Version || flags&lz4Dictionary != 0 || class < 4 {
+	if flags&lz4VersionMask != lz4Version || class < 4 {
 		return lz4Frame{}, nil, false
 	}
 	size := len(lz4Header)
 	if flags&lz4ContentSize != 0 {
 		size += 8
 	}
+	if flags&lz4Dictionary != 0 { // a block that does refer to the dictionary fails to decode
+		size += 4
+	}
 	if len(b) < size {
 		return lz4Frame{}, nil, false
 	}
-	return lz4Frame{
+	frame = lz4Frame{
 		blockBytes: 1 << (8 + 2*class), // 64 KiB, 256 KiB, 1 MiB or 4 MiB
 		linked:     flags&lz4BlocksAlone == 0,
 		checksums:  flags&lz4BlockChecksums != 0,
-	}, b[size:], true
+	}
+	if flags&lz4FrameChecksum != 0 {
+		frame.trailerBytes = 4
+	}
+	return frame, b[size:], true
 }
 
 // decode decompresses a block and appends it to the first n bytes of b. It returns the buffer, which may be a larger one, and

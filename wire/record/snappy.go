@@ -15,7 +15,12 @@ import (
 // that the blocks fit into the buffers of all clients.
 var xerialHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1}
 
+// snappyFramedMagic begins snappy's own stream format, which Java's client cannot read.
+var snappyFramedMagic = []byte("\xff\x06\x00\x00sNaPpY")
+
 const (
+	snappyFramedBlockBytes = 64 << 10 // largest decompressed block of that format
+
 	xerialMagicBytes = 8
 	xerialBlockBytes = 32 << 10 // size of the blocks that Java's client writes
 
@@ -40,8 +45,15 @@ func compressSnappy(dst, src []byte) []byte {
 	return dst
 }
 
+func isXerial(src []byte) bool {
+	return len(src) >= len(xerialHeader) && bytes.HasPrefix(src, xerialHeader[:xerialMagicBytes])
+}
+
 func decompressSnappy(src []byte, limit int) (*wire.Buffer, error) {
-	if len(src) < len(xerialHeader) || !bytes.Equal(src[:xerialMagicBytes], xerialHeader[:xerialMagicBytes]) {
+	if bytes.HasPrefix(src, snappyFramedMagic) {
+		return readAll(s2.NewReader(bytes.NewReader(src), s2.ReaderMaxBlockSize(snappyFramedBlockBytes)), firstRoom(src, limit), limit)
+	}
+	if !isXerial(src) {
 		size, err := snappyBytes(src, limit)
 		if err != nil {
 			return nil, err

@@ -133,7 +133,7 @@ func (b *blocks) Read(p []byte) (int, error) {
 
 func snappyBlocks(src []byte, limit int) func() ([]byte, error) {
 	next := func(src []byte) (block, rest []byte, ok bool) { return src, nil, true }
-	if len(src) >= len(xerialHeader) && bytes.Equal(src[:xerialMagicBytes], xerialHeader[:xerialMagicBytes]) {
+	if isXerial(src) {
 		src, next = src[len(xerialHeader):], xerialBlock
 	}
 	var memory []byte
@@ -202,8 +202,8 @@ func (f lz4Frame) next(src []byte) (block []byte, stored bool, rest []byte, ok b
 	}
 	size := binary.LittleEndian.Uint32(src)
 	src = src[4:]
-	if size == 0 { // only the checksum of the frame may follow
-		return nil, false, nil, true
+	if size == 0 { // the rest begins with the checksum of the frame, if it has one
+		return nil, false, src, true
 	}
 	stored = size&lz4Stored != 0
 	size &^= lz4Stored

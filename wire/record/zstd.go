@@ -18,6 +18,9 @@ const (
 const (
 	zstdBlockBytes = 128 << 10 // largest decompressed block
 	zstdSlack      = 32        // additional free bytes in the buffer, with which the decoder is faster
+
+	// zstdLargestWindow is the largest window that the library in C writes, in bytes. DecodeAll needs no memory for a window.
+	zstdLargestWindow = 2 << 30
 )
 
 var (
@@ -43,7 +46,7 @@ func compressZstd(dst []byte, level int, src []byte) []byte {
 }
 
 func decompressZstd(src []byte, limit int) (*wire.Buffer, error) {
-	most, ok := zstdMost(src)
+	frames, ok := zstdFramesOf(src)
 	if !ok {
 		return nil, ErrCompressed
 	}
@@ -52,16 +55,16 @@ func decompressZstd(src []byte, limit int) (*wire.Buffer, error) {
 		// A frame may state a false size. With WithDecodeAllCapLimit, the decoder allocates no buffer of this size. It returns an error if
 		// the size is above the capacity of the buffer that it gets.
 		d, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecodeAllCapLimit(true))
+			zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderMaxWindow(zstdLargestWindow))
 	}
 	defer zstdDecoders.Put(d)
-	ceiling := min(most, limit+zstdBlockBytes) + zstdSlack
+	ceiling := min(frames.most, limit+zstdBlockBytes) + zstdSlack
 	b := firstRoom(src, ceiling)
 	for {
 		out, err := d.DecodeAll(src, b.Bytes[:0:len(b.Bytes)])
 		tooSmall := errors.Is(err, zstd.ErrDecoderSizeExceeded)
 		switch {
-		case len(out) > limit, tooSmall && len(b.Bytes) == ceiling && most > limit:
+		case len(out) > limit, tooSmall && len(b.Bytes) == ceiling && frames.most > limit:
 			b.Release()
 			return nil, ErrDecompressed
 		case err == nil:
@@ -79,25 +82,36 @@ func decompressZstd(src []byte, limit int) (*wire.Buffer, error) {
 	}
 }
 
-// zstdMost returns the largest possible decompressed size of src. It adds up the blocks, and ignores the size that a frame
-// announces.
-func zstdMost(src []byte) (most int, ok bool) {
+// zstdFrames is what the headers of frames and blocks say about compressed data.
+type zstdFrames struct {
+	most       int    // largest possible decompressed size in bytes: the sum of the blocks, whatever size a frame announces
+	window     uint64 // largest window of a frame, in bytes
+	dictionary bool   // a frame needs a dictionary
+}
+
+// zstdFramesOf reads the headers in src. It returns false if they are malformed.
+func zstdFramesOf(src []byte) (frames zstdFrames, ok bool) {
 	for len(src) > 0 {
 		var h zstd.Header
 		if err := h.Decode(src); err != nil || h.HeaderSize > len(src) {
-			return 0, false
+			return zstdFrames{}, false
 		}
 		src = src[h.HeaderSize:]
 		if h.Skippable {
 			if uint64(h.SkippableSize) > uint64(len(src)) {
-				return 0, false
+				return zstdFrames{}, false
 			}
 			src = src[h.SkippableSize:]
 			continue
 		}
+		frames.window = max(frames.window, h.WindowSize)
+		if h.SingleSegment { // the window is the whole content
+			frames.window = max(frames.window, h.FrameContentSize)
+		}
+		frames.dictionary = frames.dictionary || h.DictionaryID != 0
 		for last := false; !last; {
 			if len(src) < 3 {
-				return 0, false
+				return zstdFrames{}, false
 			}
 			block := int(src[0]) | int(src[1])<<8 | int(src[2])<<16
 			last = block&1 != 0
@@ -105,26 +119,26 @@ func zstdMost(src []byte) (most int, ok bool) {
 			skip := size
 			switch block >> 1 & 3 {
 			case 0: // stored
-				most += size
+				frames.most += size
 			case 1: // one repeated byte
-				most += size
+				frames.most += size
 				skip = 1
 			case 2:
-				most += zstdBlockBytes
+				frames.most += zstdBlockBytes
 			default:
-				return 0, false
+				return zstdFrames{}, false
 			}
 			if src = src[3:]; skip > len(src) {
-				return 0, false
+				return zstdFrames{}, false
 			}
 			src = src[skip:]
 		}
 		if h.HasCheckSum {
 			if len(src) < 4 {
-				return 0, false
+				return zstdFrames{}, false
 			}
 			src = src[4:]
 		}
 	}
-	return most, true
+	return frames, true
 }
