@@ -27,6 +27,10 @@ func (m *ChangeSchemas) fields(c *codec) {
 	number(c, &m.ID, &m.Version)
 	text(c, &m.Level, &m.Mode)
 	c.bool(&m.Normalize, &m.SetsNormalize, &m.Permanent, &m.Force)
+	if c.more() {
+		c.bool(&m.Validate, &m.SetsValidate)
+		c.strings(&m.Unset)
+	}
 }
 
 func (m *SchemasChanged) fields(c *codec) {

@@ -39,10 +39,12 @@ const (
 	SchemaRegister      SchemaAction = "register"       // Schema, Normalize; in the mode IMPORT also ID and Version
 	SchemaDeleteVersion SchemaAction = "delete-version" // Version, Permanent
 	SchemaDeleteSubject SchemaAction = "delete-subject" // Permanent
-	SchemaSetConfig     SchemaAction = "set-config"     // Level, Normalize, SetsNormalize
+	SchemaSetConfig     SchemaAction = "set-config"     // Level, Normalize, SetsNormalize, Validate, SetsValidate, Unset
 	SchemaDeleteConfig  SchemaAction = "delete-config"
 	SchemaSetMode       SchemaAction = "set-mode" // Mode, Force
 	SchemaDeleteMode    SchemaAction = "delete-mode"
+
+	SchemaFinishDeletions SchemaAction = "finish-deletions" // writes missing tombstones; has no subject
 )
 
 // ChangeSchemas asks the leader of SchemasTopic for a change of the registry.
@@ -56,6 +58,10 @@ type ChangeSchemas struct {
 
 	Normalize, SetsNormalize bool
 	Permanent, Force         bool
+
+	// An older leader would ignore the following fields, so they need metadata version 9.
+	Validate, SetsValidate bool     // the setting validateNewSchemas
+	Unset                  []string // settings to remove, with their names in the log
 }
 
 // SchemasChanged answers ChangeSchemas.

@@ -15,6 +15,9 @@ import (
 // errNotDecided means that a change has had no effect, and can be tried again.
 var errNotDecided = wire.Errorf(wire.NotCoordinator, "its leader has changed, or has records that are not committed yet")
 
+var errSettingsNeedUpgrade = catalog.Errorf(catalog.NotPermitted, "validateNewSchemas and the removal of a single setting need a newer "+
+	`metadata version: upgrade all brokers, and run "troupe cluster finish-upgrade"`)
+
 // Change carries out a change. After an error with the status 500, the change may have taken effect.
 func (r *Registry) Change(ctx context.Context, q *wire.ChangeSchemas) (wire.SchemasChanged, error) {
 	ctx, cancel := context.WithTimeout(ctx, system.CallTimeout)
@@ -46,6 +49,9 @@ func (r *Registry) tryChange(ctx context.Context, q *wire.ChangeSchemas, examine
 	current, err := r.Read(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if (q.SetsValidate || len(q.Unset) > 0) && !r.Sys.Image.Load().AllowsSchemaSettings() {
+		return nil, errSettingsNeedUpgrade
 	}
 	if d, err := current.Decide(q, catalog.Env{Examiner: examiner}); err != nil || len(d.Records) == 0 {
 		return &d.Answer, err

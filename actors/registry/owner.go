@@ -19,8 +19,12 @@ func (r *Registry) Status(ctx context.Context) (catalog.Status, error) {
 	if err != nil {
 		return catalog.Status{}, err
 	}
+	problems, err := c.Problems(r.Examiner(ctx))
+	if err != nil {
+		return catalog.Status{}, err
+	}
 	state := r.Sys.Image.Load().Registry()
-	status := catalog.Status{Owned: state.Owned, ReadOnly: wire.Sentence(state.ReadOnly), Problems: c.Problems()}
+	status := catalog.Status{Owned: state.Owned, ReadOnly: wire.Sentence(state.ReadOnly), Problems: problems}
 	status.Subjects, status.Schemas = c.Size()
 	return status, nil
 }

@@ -32,6 +32,8 @@ var errSlowDisk = wire.Errorf(wire.RequestTimedOut, "the disk of its leader is s
 type reader struct {
 	Config
 
+	onRound func(*catalog.Catalog) // called after each successful round; must not wait
+
 	start    sync.Once
 	wanted   chan struct{}           // has an element if a request waits for the next round
 	next     atomic.Pointer[round]   // the round that has not begun yet
@@ -66,8 +68,8 @@ type reading struct {
 	outrun bool
 }
 
-func newReader(cfg Config) *reader {
-	r := &reader{Config: cfg, wanted: make(chan struct{}, 1), disk: semaphore.NewWeighted(maxDiskReads)}
+func newReader(cfg Config, onRound func(*catalog.Catalog)) *reader {
+	r := &reader{Config: cfg, onRound: onRound, wanted: make(chan struct{}, 1), disk: semaphore.NewWeighted(maxDiskReads)}
 	r.next.Store(&round{done: make(chan struct{})})
 	return r
 }
@@ -108,6 +110,7 @@ func (r *reader) run() {
 		if current.err = r.catchUp(&state); current.err == nil {
 			current.result = state
 			r.complete.Store(&current.result)
+			r.onRound(state.catalog)
 		}
 		state.resumed = state.end > 0
 		close(current.done)

@@ -13,6 +13,7 @@
 //	registry.go    reads
 //	reader.go      keeps the catalog current
 //	change.go      changes
+//	deletions.go   finishes the deletions of other registries
 //	owner.go       taking _schemas over, and giving it back
 //	validation.go  the checks of produced records
 package registry
@@ -50,6 +51,7 @@ type Registry struct {
 	validation validation
 	examining  *semaphore.Weighted // limits the cores that parse schemas
 	writing    *semaphore.Weighted // held from the decision about a change until its append has an outcome
+	finishing  *semaphore.Weighted // held during an attempt to finish deletions, and the pause after it
 }
 
 const (
@@ -61,7 +63,9 @@ const (
 // New returns a registry, which reads nothing until its first use.
 func New(cfg Config) *Registry {
 	r := &Registry{Config: cfg, examining: semaphore.NewWeighted(int64(max(1, runtime.GOMAXPROCS(0)/4))), writing: semaphore.NewWeighted(1)}
-	r.reader, r.validation.registry = newReader(cfg), r
+	r.finishing = semaphore.NewWeighted(1)
+	r.reader = newReader(cfg, r.finishDeletions)
+	r.validation.registry = r
 	cfg.Sys.Forwards.Handle(wire.KindReadSchemas, system.Answering(func(ctx context.Context, q *wire.ReadSchemas) (wire.Message, error) {
 		return r.reader.readHere(ctx, q, nil)
 	}))

@@ -17,12 +17,14 @@ type Catalog struct {
 	subjects  index[string]
 	byID      index[int32]
 	byGUID    index[GUID]
-	byContent index[digest]
+	byWords   index[words]
 	referrers index[versionName]
 
 	configs map[string]Config // by subject; "" is for all subjects
 	modes   map[string]Mode   // likewise
 	ids     ids
+
+	spellings spellings
 
 	skipped      int   // records that this registry cannot use
 	firstSkipped error // reason for the first of them
@@ -36,8 +38,9 @@ type versionName struct {
 // New returns the catalog of an empty log.
 func New() *Catalog {
 	return &Catalog{
-		subjects: index[string]{}, byID: index[int32]{}, byGUID: index[GUID]{}, byContent: index[digest]{}, referrers: index[versionName]{},
+		subjects: index[string]{}, byID: index[int32]{}, byGUID: index[GUID]{}, byWords: index[words]{}, referrers: index[versionName]{},
 		configs: map[string]Config{}, modes: map[string]Mode{}, ids: ids{retired: map[int32]digest{}},
+		spellings: spellings{present: map[entry][]string{}, deleted: map[entry][]string{}},
 	}
 }
 
@@ -64,21 +67,36 @@ func (c *Catalog) apply(r Record) error {
 	}
 	switch k.Type {
 	case keySchema:
-		return c.applySchema(subject, k.Version, r.Value)
-	case keyConfig:
-		return applySetting(c.configs, subject, r.Value, func(v Config) Config { return v })
-	case keyMode:
-		return applySetting(c.modes, subject, r.Value, func(v modeValue) Mode { return v.Mode })
+		return c.applyEntry(entry{keySchema, subject, k.Version}, r)
+	case keyConfig, keyMode:
+		return c.applyEntry(entry{keyType: k.Type, subject: subject}, r)
 	case keyDeleteSubject:
-		return c.applyDeleteSubject(subject, r.Value)
+		return c.applyDeleteSubject(subject, r.content())
 	case keyClearSubject:
-		if r.Value != nil {
+		if len(r.Value) > 0 { // for all subjects, Confluent's value has no fields
 			c.clear(subject)
 		}
 	case keyNoop:
-		return c.ids.apply(subject, r.Value)
+		return c.ids.apply(subject, r.content())
 	}
 	return nil
+}
+
+// applyEntry sets or deletes an entry. A record that it cannot use never gets a tombstone.
+func (c *Catalog) applyEntry(e entry, r Record) (err error) {
+	keys := keysAfter(c.keysOf(e), r)
+	switch e.keyType {
+	case keySchema:
+		err = c.applySchema(e.subject, e.version, r.content())
+	case keyConfig:
+		err = applySetting(c.configs, e.subject, r.content(), func(v Config) Config { return v })
+	case keyMode:
+		err = applySetting(c.modes, e.subject, r.content(), func(v modeValue) Mode { return v.Mode })
+	}
+	if err == nil {
+		c.setKeys(e, keys)
+	}
+	return err
 }
 
 func inContext(subject string) bool { return strings.HasPrefix(subject, ":.") }
@@ -96,8 +114,8 @@ func (c *Catalog) applySchema(subject string, number int32, value []byte) error 
 		return errors.New("the id, the version or the schema is missing")
 	}
 	s := v.schema()
-	if uses := c.byID[s.ID]; len(uses) > 0 && uses[0].content == s.content {
-		s = uses[0].Schema
+	if at := slices.IndexFunc(c.byID[s.ID], func(use *Version) bool { return use.content == s.content }); at >= 0 {
+		s = c.byID[s.ID][at].Schema
 	}
 	c.put(&Version{Schema: s, Subject: subject, Number: number, Deleted: v.Deleted})
 	return nil
@@ -146,7 +164,9 @@ func (c *Catalog) clear(subject string) {
 		}
 		for _, v := range slices.Clone(versions) {
 			if v.Deleted {
+				keys := c.keysOf(v.entry())
 				c.remove(v)
+				c.setKeys(v.entry(), keys)
 			}
 		}
 	}
@@ -172,7 +192,7 @@ func (c *Catalog) setInIndexes(v *Version, present bool) {
 	c.subjects.set(v.Subject, v, present)
 	c.byID.set(v.ID, v, present)
 	c.byGUID.set(v.GUID, v, present)
-	c.byContent.set(v.content, v, present)
+	c.byWords.set(v.words, v, present)
 	for _, r := range v.References {
 		c.referrers.set(versionName{r.Subject, r.Version}, v, present)
 	}

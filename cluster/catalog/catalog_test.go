@@ -49,6 +49,15 @@ func (r *registry) do(changes ...change) (answer wire.SchemasChanged) {
 	return answer
 }
 
+func (r *registry) problems() []string {
+	r.t.Helper()
+	problems, err := r.Problems(new(catalog.Examiner))
+	if err != nil {
+		r.t.Fatalf("problems: %v", err)
+	}
+	return problems
+}
+
 // compacted returns the last record of each key, without tombstones.
 func (r *registry) compacted() (kept []catalog.Record) {
 	for i, rec := range r.log {
@@ -131,6 +140,10 @@ func TestChangesAfterFirstVersion(t *testing.T) {
 		"same meaning":           {[]change{add("s", `{"fields":[{"type":{"type":"int"},"name":"a"}], "name":"R", "type":"record"}`)}, "s/1=1,false "},
 		"other subject":          {[]change{add("t", avro("a"))}, "s/1=1,false t/1=1,false "},
 		"old version again":      {[]change{second, first}, "s/1=1,false s/2=2,false "},
+		"known version":          {[]change{second, imported(first, 0, 1)}, "s/1=1,false s/2=2,false "},
+		"known as the next":      {[]change{second, imported(first, 0, 3), imported(first, 0, 1)}, "s/1=1,false s/2=2,false s/3=1,false "},
+		"known as the latest":    {[]change{second, imported(first, 0, -1), imported(first, 0, -1)}, "s/1=1,false s/2=2,false s/3=1,false "},
+		"known as another":       {[]change{second, imported(first, 0, 2)}, catalog.InvalidSchema},
 		"after soft deletion":    {[]change{drop("s", 0), first}, "s/1=1,true s/2=1,false "},
 		"after erasure":          {[]change{drop("s", 0), erase("s", 0), second}, "s/1=2,false "},
 		"latest twice":           {[]change{second, drop("s", -1), drop("s", -1)}, "s/1=1,true s/2=2,true "},
@@ -256,8 +269,8 @@ func TestForeignSchemaKeepsTextAndGUIDAndIsFoundByMeaning(t *testing.T) {
 	}
 	r.do(drop("s", 3))
 	guid, _ := catalog.ParseGUID("00010203-0405-0607-0809-0a0b0c0d0e0f")
-	if uses, err := load(t, r.compacted()...).ByGUID(guid); err != nil || uses[0].Text != sloppy || r.Problems() != nil {
-		t.Errorf("ByGUID = %v, %v with the problems %q, want the text as it was", uses, err, r.Problems())
+	if uses, err := load(t, r.compacted()...).ByGUID(guid); err != nil || uses[0].Text != sloppy || r.problems() != nil {
+		t.Errorf("ByGUID = %v, %v with the problems %q, want the text as it was", uses, err, r.problems())
 	}
 }
 
@@ -266,14 +279,14 @@ func TestOdditiesOfForeignLogAreNamedAndNeverGuessed(t *testing.T) {
 		foreign("secret", 1, 2, avro(), `"ruleSet":{"domainRules":[{"type":"ENCRYPT"}]},`), foreign(":.other:s", 1, 2, `"bytes"`, ""),
 		catalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"u","magic":0}`), Value: []byte(`{"alias":"s"}`)})
 	for _, want := range []string{"skips 1 of the records", "contexts", "have the id 1", "has rules", "alias"} {
-		if got := strings.Join(r.Problems(), "\n"); !strings.Contains(got, want) {
+		if got := strings.Join(r.problems(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("problems = %s, want %q among them", got, want)
 		}
 	}
-	if _, err := r.ByID(1, ""); catalog.CodeOf(err) != catalog.StoreError {
+	if _, err := r.ByID(new(catalog.Examiner), 1, ""); catalog.CodeOf(err) != catalog.StoreError {
 		t.Errorf("ambiguous id: error = %v, want a refusal", err)
 	}
-	if uses, err := r.ByID(1, "t"); err != nil || uses[0].Text != `"long"` {
+	if uses, err := r.ByID(new(catalog.Examiner), 1, "t"); err != nil || uses[0].Text != `"long"` {
 		t.Errorf("ambiguous id with a subject = %v, %v, want the subject's schema", uses, err)
 	}
 	if _, err := r.try(add("secret", avro("a?"))); catalog.CodeOf(err) != catalog.NotPermitted {

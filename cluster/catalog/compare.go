@@ -64,24 +64,34 @@ func (c *Catalog) matchResolved(e *Examiner, subject string, offered *offer, del
 
 func (c *Catalog) withText(subject string, text wire.SchemaText, deleted bool) *Version {
 	content := digestOf(text)
+	hash := wordsOf(text)
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return last(ofSubject(c.byContent[content], subject), deleted)
+	for _, v := range slices.Backward(ofSubject(c.byWords[hash], subject)) {
+		if v.content == content && (deleted || !v.Deleted) {
+			return v
+		}
+	}
+	return nil
 }
 
 // Check returns why a schema is incompatible with one version of a subject, in the directions of the subject's level. For the number 0, it
-// checks the versions that a registration would check, and returns the reasons for the newest one that fails.
+// checks the versions that a registration would check, and returns the reasons for the newest one that fails. As in Confluent's registry,
+// every valid schema is compatible with the Latest version of a subject that has none.
 func (c *Catalog) Check(e *Examiner, subject string, number int32, text wire.SchemaText) ([]string, error) {
+	if inContext(subject) { // it may have versions that this registry skips
+		return nil, CheckSubject(subject)
+	}
 	config, _ := c.Config(subject)
 	level, versions := config.Level(), listed(c, c.subjects, subject, false)
-	if number != 0 {
+	if number > 0 || number == Latest && len(versions) > 0 {
 		v, err := c.Version(subject, number, false)
 		if err != nil {
 			return nil, err
 		}
 		versions = []*Version{v}
 	}
-	offered, err := e.examine(c, text, true)
+	offered, err := e.examineNew(c, subject, text)
 	if err != nil {
 		return nil, err
 	}

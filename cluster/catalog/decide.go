@@ -25,6 +25,9 @@ func writing(records ...Record) Decision { return Decision{Records: records} }
 
 // Decide returns the records for a change, or an *Error. It does not change the catalog.
 func (c *Catalog) Decide(q *wire.ChangeSchemas, env Env) (Decision, error) {
+	if q.Action == wire.SchemaFinishDeletions { // allowed in every mode
+		return c.finishDeletions(), nil
+	}
 	d, err := c.decide(q, env)
 	changesMode := q.Action == wire.SchemaSetMode || q.Action == wire.SchemaDeleteMode
 	if err == nil && len(d.Records) > 0 && !changesMode {

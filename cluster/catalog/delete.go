@@ -56,7 +56,8 @@ func (c *Catalog) deleteVersions(q *wire.ChangeSchemas, versions []*Version, sof
 	}
 	if q.Permanent {
 		for _, v := range slices.Backward(versions) {
-			d.Records = append(d.Records, retire(v.Schema), tombstone(v.key()))
+			d.Records = append(d.Records, retire(v.Schema))
+			d.Records = append(d.Records, c.tombstones(v.entry())...)
 		}
 		return d, nil
 	}

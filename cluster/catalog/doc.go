@@ -8,6 +8,7 @@
 //
 //   - Only Apply changes a Catalog. So it has nothing that a failover could lose.
 //   - An id never means another schema (ids.go), and a version that a schema refers to is never removed.
+//   - Keys and texts count by their meaning, and a deletion covers every spelling of its key (keys.go, texts.go).
 //   - Apply parses no schema. Only an Examiner does, and it holds no lock meanwhile.
 //
 // Begin with catalog.go, then read decide.go. The records are those of Confluent's registry (records.go).

@@ -17,6 +17,7 @@ type Examiner struct {
 	Turn func(work func()) error
 
 	offers []*offer
+	flaws  map[*Version]map[definition.Flaw]bool // last result of flawsOfLatest
 }
 
 // offer is the schema of a request, parsed with certain references.
@@ -29,6 +30,7 @@ type offer struct {
 	parsed              *definition.Definition
 	printed, normalized wire.SchemaText
 	meaning             digest
+	flaws               []definition.Flaw // none if the parse is strict
 	verdicts            map[trial][]string
 }
 
@@ -108,6 +110,9 @@ func (o *offer) parse() {
 		o.parsed, o.printed, o.normalized = parsed, o.text, o.text
 		o.printed.Text, o.normalized.Text = parsed.Text(), parsed.Normalized()
 		o.meaning = digestOf(o.normalized)
+		if !o.strict {
+			o.flaws = parsed.Flaws()
+		}
 	}
 }
 

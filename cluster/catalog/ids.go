@@ -70,6 +70,13 @@ func (c *Catalog) nextID(env Env) (int32, []Record, error) {
 	return int32(next), nil, nil
 }
 
+// HighestID returns the highest id that the log knows of, also if its schema is deleted.
+func (c *Catalog) HighestID() int32 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.ids.highest
+}
+
 // retire returns the note that outlives the records of a schema.
 func retire(s *Schema) Record {
 	return put(subjectKey(keyNoop, retiredNote+strconv.Itoa(int(s.ID))), noteValue{ID: s.ID, Content: s.content[:]})

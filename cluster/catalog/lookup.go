@@ -46,10 +46,10 @@ func (c *Catalog) Version(subject string, number int32, deleted bool) (*Version,
 	}
 }
 
-// ByID returns the versions with an id, soft-deleted ones too. There is at least one, and all have the same schema.
+// ByID returns the versions with an id, soft-deleted ones too. There is at least one, and all have the same schema, perhaps in several spellings.
 //
 // A foreign registry may have given one id to several schemas. Then the subject chooses, and without a fitting subject ByID fails.
-func (c *Catalog) ByID(id int32, subject string) ([]*Version, error) {
+func (c *Catalog) ByID(e *Examiner, id int32, subject string) ([]*Version, error) {
 	if inContext(subject) {
 		return nil, CheckSubject(subject)
 	}
@@ -57,13 +57,15 @@ func (c *Catalog) ByID(id int32, subject string) ([]*Version, error) {
 	if len(uses) == 0 {
 		return nil, Errorf(SchemaNotFound, "Schema %d not found", id)
 	}
-	if !ambiguous(uses) {
-		return uses, nil
+	for _, chosen := range [][]*Version{uses, ofSubject(uses, subject)} {
+		switch differ, err := e.ambiguous(c, chosen); {
+		case err != nil:
+			return nil, err
+		case !differ && len(chosen) > 0:
+			return chosen, nil
+		}
 	}
-	if uses = ofSubject(uses, subject); len(uses) == 0 || ambiguous(uses) {
-		return nil, Errorf(StoreError, "the topic _schemas has different schemas with the id %d: delete all but one of them permanently", id)
-	}
-	return uses, nil
+	return nil, Errorf(StoreError, "the topic _schemas has different schemas with the id %d: delete all but one of them permanently", id)
 }
 
 // ByGUID returns the versions with a GUID, soft-deleted ones too. There is at least one.
@@ -112,10 +114,6 @@ func last(versions []*Version, deleted bool) *Version {
 		}
 	}
 	return nil
-}
-
-func ambiguous(uses []*Version) bool {
-	return slices.ContainsFunc(uses, func(v *Version) bool { return v.content != uses[0].content })
 }
 
 // subjectNotFound has Confluent's wording, for which some tools search.

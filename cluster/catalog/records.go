@@ -14,6 +14,16 @@ import (
 // Record is a record of _schemas. A nil value removes the key for good. storage/FORMAT.md lists the records.
 type Record struct{ Key, Value []byte }
 
+// content returns the value, or nil for a deletion. Karapace deletes with an empty value, and its restores with the text null. It also reads
+// an object without fields as a deletion.
+func (r Record) content() []byte {
+	switch string(bytes.TrimSpace(r.Value)) {
+	case "", "null", "{}":
+		return nil
+	}
+	return r.Value
+}
+
 // The types of keys.
 const (
 	keySchema        = "SCHEMA"
@@ -37,10 +47,6 @@ func subjectKey(keyType, subject string) key {
 		return key{Type: keyType}
 	}
 	return key{Type: keyType, Subject: &subject}
-}
-
-func (v *Version) key() key {
-	return key{Type: keySchema, Subject: &v.Subject, Version: v.Number, Magic: 1}
 }
 
 type schemaValue struct {
@@ -77,12 +83,12 @@ func (v *Version) record() Record {
 	if v.GUID != guidOf(v.SchemaText) {
 		value.MD5 = v.GUID[:]
 	}
-	return put(v.key(), value)
+	return put(v.entry().key(), value)
 }
 
 func (v *schemaValue) schema() *Schema {
 	text := wire.SchemaText{Format: cmp.Or(v.Format, definition.Avro), Text: v.Text, References: v.References}
-	s := &Schema{SchemaText: text, ID: v.ID, Metadata: notNull(v.Metadata), RuleSet: notNull(v.RuleSet), content: digestOf(text)}
+	s := &Schema{SchemaText: text, ID: v.ID, Metadata: notNull(v.Metadata), RuleSet: notNull(v.RuleSet), content: digestOf(text), words: wordsOf(text)}
 	stored, ok := ParseGUID(v.GUID)
 	switch {
 	case ok:
@@ -112,8 +118,6 @@ func notNull(value json.RawMessage) json.RawMessage {
 }
 
 func put(k key, value any) Record { return Record{Key: marshal(k), Value: marshal(value)} }
-
-func tombstone(k key) Record { return Record{Key: marshal(k)} }
 
 // marshal leaves <, > and & as they are, like Confluent's registry.
 func marshal(value any) []byte {

@@ -15,21 +15,27 @@ func (c *Catalog) register(q *wire.ChangeSchemas, env Env) (Decision, error) {
 		return c.importVersion(q, env.Examiner)
 	}
 	known, err := c.match(env.Examiner, q.Subject, q.Schema, false)
-	switch {
-	case err != nil:
+	if err != nil {
 		return Decision{}, err
-	case known != nil && (q.ID <= 0 || q.ID == known.ID):
-		return registered(known), nil
+	}
+	wanted := known
+	if q.Version != 0 { // the schema must be this version, or become it
+		wanted, _ = c.Version(q.Subject, q.Version, false)
+	}
+	switch {
+	case known != nil && wanted != nil && wanted.ID == known.ID && (q.ID <= 0 || q.ID == known.ID):
+		return registered(wanted), nil
 	case mode == Import:
 		return Decision{}, Errorf(NotPermitted, "%s is in the mode IMPORT, in which a new schema needs an id: give one, or set the mode READWRITE",
 			describe(q.Subject))
 	case q.ID > 0:
 		return Decision{}, Errorf(NotPermitted, "%s is not in the mode IMPORT, so the registry chooses the id", describe(q.Subject))
 	}
-	return c.addVersion(q, env)
+	return c.addVersion(q, known, env)
 }
 
-func (c *Catalog) addVersion(q *wire.ChangeSchemas, env Env) (Decision, error) {
+// addVersion adds the next version of a subject. Known is an earlier version with the same schema, or nil.
+func (c *Catalog) addVersion(q *wire.ChangeSchemas, known *Version, env Env) (Decision, error) {
 	number, err := c.nextVersion(q.Subject)
 	if err != nil {
 		return Decision{}, err
@@ -41,7 +47,12 @@ func (c *Catalog) addVersion(q *wire.ChangeSchemas, env Env) (Decision, error) {
 	if err != nil {
 		return Decision{}, err
 	}
-	v := &Version{Schema: c.reusable(text), Subject: q.Subject, Number: number}
+	v := &Version{Subject: q.Subject, Number: number}
+	if known != nil {
+		v.Schema = known.Schema
+	} else if v.Schema, err = c.reusable(env.Examiner, q.Schema, text); err != nil {
+		return Decision{}, err
+	}
 	if v.Schema != nil {
 		return registered(v, v.record()), nil
 	}
@@ -71,12 +82,12 @@ func (c *Catalog) admit(q *wire.ChangeSchemas, e *Examiner) (none wire.SchemaTex
 		return none, Errorf(Incompatible, "the schema is incompatible with %s, whose level is %s: %s",
 			describe(q.Subject), config.Level(), strings.Join(reasons, "; "))
 	}
-	offered, err := e.examine(c, q.Schema, true)
+	offered, err := e.examineNew(c, q.Subject, q.Schema)
 	if err != nil {
 		return none, err
 	}
 	if q.Normalize || config.normalizes() {
-		_, err := e.examine(c, offered.normalized, true) // qualified names can make it too large
+		_, err := e.examineNew(c, q.Subject, offered.normalized) // qualified names can make it too large
 		return offered.normalized, err
 	}
 	return offered.printed, nil
@@ -97,11 +108,15 @@ func (c *Catalog) importVersion(q *wire.ChangeSchemas, e *Examiner) (Decision, e
 	if len(uses) > 0 {
 		v.Schema = uses[0].Schema
 	}
+	differ, err := e.ambiguous(c, uses)
+	if err != nil {
+		return Decision{}, err
+	}
 	meaning, err := e.meaning(c, v.Schema)
 	switch {
 	case err != nil:
 		return Decision{}, err
-	case meaning != offered.meaning || ambiguous(uses) || c.meantOther(q.ID, v.content):
+	case meaning != offered.meaning || differ || len(uses) == 0 && c.meantOther(q.ID, v.content):
 		return Decision{}, Errorf(NotPermitted, "the id %d belongs or has belonged to another schema", q.ID)
 	}
 	if known := last(ofSubject(uses, q.Subject), false); known != nil && v.Number <= 0 {
@@ -137,21 +152,8 @@ func (c *Catalog) nextVersion(subject string) (int32, error) {
 	}
 }
 
-// reusable returns the schema that has the same text in any subject, or nil.
-func (c *Catalog) reusable(text wire.SchemaText) *Schema {
-	content := digestOf(text)
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	for _, v := range c.byContent[content] {
-		if v.Metadata == nil && v.RuleSet == nil && !ambiguous(c.byID[v.ID]) {
-			return v.Schema
-		}
-	}
-	return nil
-}
-
 func (c *Catalog) newSchema(id int32, text wire.SchemaText) *Schema {
-	s := &Schema{SchemaText: text, ID: id, GUID: guidOf(text), content: digestOf(text)}
+	s := &Schema{SchemaText: text, ID: id, GUID: guidOf(text), content: digestOf(text), words: wordsOf(text)}
 	// One text can be both Avro and JSON Schema, and collisions of MD5 can be made.
 	if slices.ContainsFunc(listed(c, c.byGUID, s.GUID, true), func(v *Version) bool { return v.content != s.content }) {
 		s.GUID = GUID(s.content[:len(s.GUID)])

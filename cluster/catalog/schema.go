@@ -23,6 +23,7 @@ type Schema struct {
 	Metadata, RuleSet json.RawMessage
 
 	content digest                 // of the stored text
+	words   words                  // likewise
 	meaning atomic.Pointer[digest] // of the normal form; nil until an Examiner has needed it
 
 	resolvedMeaning atomic.Pointer[digest] // like meaning, with the references written out

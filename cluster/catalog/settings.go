@@ -42,6 +42,7 @@ type Config map[string]json.RawMessage
 const (
 	fieldLevel     = "compatibilityLevel"
 	fieldNormalize = "normalize"
+	fieldValidate  = "validateNewSchemas"
 )
 
 // Level returns the level of compatibility, or "".
@@ -65,6 +66,13 @@ func (c *Catalog) Config(subject string) (_ Config, own bool) {
 		}
 	}
 	return merged, c.configs[subject] != nil
+}
+
+// HasOwnSetting reports whether a subject itself has a value in a field of its Config.
+func (c *Catalog) HasOwnSetting(subject, field string) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return notNull(c.configs[subject][field]) != nil
 }
 
 // Mode is like Config.
@@ -94,7 +102,8 @@ func describe(subject string) string {
 
 func (c *Catalog) setConfig(q *wire.ChangeSchemas) (Decision, error) {
 	level := Level(strings.ToUpper(q.Level))
-	if onlyNormalize := level == "" && q.SetsNormalize; !onlyNormalize && !slices.Contains(levels, level) {
+	onlyOthers := level == "" && (q.SetsNormalize || q.SetsValidate || len(q.Unset) > 0)
+	if !onlyOthers && !slices.Contains(levels, level) {
 		return Decision{}, Errorf(InvalidLevel, "%.50q is no level of compatibility: choose one of %v", q.Level, levels)
 	}
 	config := Config{}
@@ -106,6 +115,15 @@ func (c *Catalog) setConfig(q *wire.ChangeSchemas) (Decision, error) {
 	}
 	if q.SetsNormalize {
 		config[fieldNormalize] = marshal(q.Normalize)
+	}
+	if q.SetsValidate {
+		config[fieldValidate] = marshal(q.Validate)
+	}
+	for _, field := range q.Unset {
+		delete(config, field)
+	}
+	if len(config) == 0 {
+		return writing(c.dropSettings(q.Subject, keyConfig)...), nil
 	}
 	return writing(put(subjectKey(keyConfig, q.Subject), config)), nil
 }
@@ -139,13 +157,8 @@ func (c *Catalog) deleteSetting(keyType, subject string) (Decision, error) {
 
 // dropSettings returns the records that remove a subject's own settings of the given types.
 func (c *Catalog) dropSettings(subject string, keyTypes ...string) (records []Record) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	own := map[string]bool{keyConfig: c.configs[subject] != nil, keyMode: c.modes[subject] != ""}
 	for _, keyType := range keyTypes {
-		if own[keyType] {
-			records = append(records, tombstone(subjectKey(keyType, subject)))
-		}
+		records = append(records, c.tombstones(entry{keyType: keyType, subject: subject})...)
 	}
 	return records
 }

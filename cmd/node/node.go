@@ -50,6 +50,7 @@ type Options struct {
 	Logger    *slog.Logger     // default: discards everything
 	LogLevels actors.LogLevels // levels of Logger, which operators can change; default: the levels cannot be changed
 	Version   string           // version of Troupe to show; default: unknown
+	Commit    string           // commit of Troupe to show; default: none
 	BootID    string           // changes when the machine starts; default: the boot id of the kernel
 	Files     int              // limit of open files; default: the limit of the process
 	Memory    int64            // limit of memory in bytes; default: the limit of the process
@@ -180,7 +181,7 @@ func Start(ctx context.Context, cfg config.Config, opts Options) (*Node, error) 
 	n.usage = n.newUsage()
 	n.clientLimit.Store(int64(n.files.clients))
 	n.registry.MustRegister(buildInfo(n.opts.Version), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	n.schemas.handler = registry.NewHandler(n.registryBackend, n.registry)
+	n.schemas.handler = registry.NewHandler(n.registryBackend, registry.Build{Version: n.opts.Version, Commit: n.opts.Commit}, n.registry)
 	ctx, n.left.abandon = context.WithCancelCause(ctx)
 	defer n.left.abandon(nil)
 	for _, step := range []func(context.Context) error{

@@ -70,7 +70,7 @@ func (s schemaSite) change(q wire.ChangeSchemas) (answer wire.SchemasChanged) {
 // expectID asks once for an id, as a deserializer does. The code 0 stands for success.
 func (s schemaSite) expectID(what string, id int32, want catalog.Code) {
 	s.T.Helper()
-	err := s.registry.ReadKnown(s.T.Context(), func(c *catalog.Catalog) error { _, err := c.ByID(id, ""); return err })
+	err := s.registry.ReadKnown(s.T.Context(), func(c *catalog.Catalog) error { _, err := c.ByID(new(catalog.Examiner), id, ""); return err })
 	if catalog.CodeOf(err) != want {
 		s.T.Errorf("%s: error for the id %d = %v, want the code %d", what, id, err, want)
 	}

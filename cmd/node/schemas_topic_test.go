@@ -43,7 +43,7 @@ func (s schemaSite) awaitID(subject string, id int32) {
 	s.Await("read "+subject, func(ctx context.Context) error {
 		c, err := s.registry.Read(ctx)
 		if err == nil {
-			_, err = c.ByID(id, subject)
+			_, err = c.ByID(s.registry.Examiner(ctx), id, subject)
 		}
 		return err
 	})

@@ -224,7 +224,8 @@ func serve(ctx context.Context, cfg config.Config, log brokerLog, manager servic
 
 func serveOnce(ctx context.Context, cfg config.Config, memory int64, log brokerLog, manager serviceManager, stdout io.Writer) error {
 	manager.starting()
-	options := node.Options{Logger: log.logger, LogLevels: log.levels, Version: readBuildInfo().Version, Memory: memory}
+	build := readBuildInfo()
+	options := node.Options{Logger: log.logger, LogLevels: log.levels, Version: build.Version, Commit: build.Commit, Memory: memory}
 	options.StopProgressed = manager.extendTimeout
 	serves := func(node.Ready) {}
 	if cfg.ChaosTokenFile != "" {

@@ -23,13 +23,18 @@ type schemaAnswer struct {
 	RuleSet    json.RawMessage        `json:"ruleSet,omitempty"`
 	Text       string                 `json:"schema,omitempty"`
 	Deleted    bool                   `json:"deleted,omitempty"`
+	MaxID      *int32                 `json:"maxId,omitempty"`
 }
 
 // show returns the answer about a version that the client may read.
 type show func(*call, *catalog.Catalog, *catalog.Version) (any, error)
 
 func (c *call) showSchema(all *catalog.Catalog, v *catalog.Version) (any, error) {
-	return c.describe(all, v.Schema)
+	a, err := c.describe(all, v.Schema)
+	if c.flag("fetchMaxId") {
+		a.MaxID = new(all.HighestID())
+	}
+	return a, err
 }
 
 func (c *call) showVersion(all *catalog.Catalog, v *catalog.Version) (any, error) {

@@ -3,7 +3,9 @@ package registry_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,6 +116,54 @@ func TestCallsAnswerInConfluentsForm(t *testing.T) {
 	})
 }
 
+func TestFirstSchemaIsCompatibleWithLatestVersion(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		visit(w, found(w, 1).Brokers[0]).play(`
+			POST /compatibility/subjects/s/versions/latest?verbose=true {"schema":"\"int\""} => {"is_compatible":true,"messages":[]}
+			POST /compatibility/subjects/s/versions/latest {"schema":"{"} => error 42201
+			POST /compatibility/subjects/s/versions/1 {"schema":"\"int\""} => error 40401
+			POST /compatibility/subjects/:.other:s/versions/latest {"schema":"\"int\""} => error 42208
+			POST /subjects/s/versions {"schema":"\"string\""} => {"id":1}
+			POST /compatibility/subjects/s/versions/-1 {"schema":"\"int\""} => {"is_compatible":false}
+			DELETE /subjects/s => [1]
+			POST /compatibility/subjects/s/versions/-1 {"schema":"\"int\""} => {"is_compatible":true}`)
+	})
+}
+
+func TestFieldsAndParametersTakeEffectOrAreRefused(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		b := found(w, 1).Brokers[0]
+		const hyphen = `{"schema":"{\"type\":\"fixed\",\"name\":\"a-b.F\",\"size\":1}"}`
+		visit(w, b).play(`
+			GET /v1/metadata/id => {"id":"","scope":{"clusters":{"kafka-cluster":"` + b.Node().Broker().View().ClusterID() + `","schema-registry-cluster":"schema-registry"},"path":[]}}
+			GET /v1/metadata/version => {"version":"unknown","commitId":""}
+			GET /contexts?contextPrefix=.other => []
+			POST /subjects/s/versions ` + hyphen + ` => error 42201
+			PUT /config/s {"compatibility":"NONE","validateNewSchemas":false} => {"compatibility":"NONE","validateNewSchemas":false}
+			POST /compatibility/subjects/s/versions ` + hyphen + ` => {"is_compatible":true}
+			POST /subjects/s/versions ` + hyphen + ` => {"id":1}
+			PUT /config/s {"compatibility":null,"normalize":null} => {}
+			GET /config/s => {"compatibilityLevel":"BACKWARD","validateNewSchemas":false}
+			PUT /config/s {"validateNewSchemas":null} => {}
+			GET /config/s => error 40408
+			POST /subjects/s/versions?force=true {"schema":"\"int\""} => error 409: the schema is incompatible
+			POST /subjects/t/versions?force=true {"schema":"\"int\""} => {"id":2}
+			POST /subjects/t/versions {"schema":"{\"type\":\"int\",\"confluent:tags\":[\"PII\"]}","propagateSchemaTags":true} => {"id":3}
+			POST /subjects/t/versions {"schema":"\"long\"","propagateSchemaTags":true} => error 42201: this registry does not support
+			POST /subjects/t/versions {"schema":"\"int\"","version":-1} => {"id":2}
+			DELETE /subjects/t/versions/2 => 2
+			GET /subjects/t/versions?deletedAsNegative=true => [1,-2,3]
+			GET /schemas/ids/2?fetchMaxId=true => {"schema":"\"int\"","maxId":3}
+			GET /schemas/ids/2?fetchMaxId=false&findTags= => {"schema":"\"int\""}
+			GET /schemas/ids/3?findTags=PII => error 42205
+			GET /schemas?ruleType=ENCRYPT => error 42205
+			DELETE /mode?recursive=true => error 42205`)
+		if got := visit(w, b).send(`POST /subjects/s/versions?force=true {"schema":"\"int\""}`); !strings.Contains(got, "does not support force=true") {
+			w.T.Errorf("forced registration = %s, want a refusal that names the parameter", got)
+		}
+	})
+}
+
 func TestInvalidRequestsGetJSONErrorsAndChangeNothing(t *testing.T) {
 	virtual.Run(t, func(w *virtual.World) {
 		w.Network.FloodBytes += 10 << 20 // for the large bodies
@@ -168,6 +218,35 @@ func TestImportedRulesAreServed(t *testing.T) {
 		v.play(`
 			POST /troupe/take-over?force=true => {}
 			GET /subjects/s/versions/1 => ` + version)
+	})
+}
+
+func TestDeletionsOfForeignRegistryGetTombstonesAfterTakeOver(t *testing.T) {
+	virtual.Run(t, func(w *virtual.World) {
+		c := found(w, 1)
+		v := visit(w, c.Brokers[0])
+		v.play(`
+			PUT /config {"compatibility":"NONE"} => {
+			POST /troupe/release => {}`)
+		foreign := must(kgo.NewClient(kgo.SeedBrokers(virtual.Addresses(c.Brokers)...), kgo.Dialer(w.Dial),
+			kgo.DefaultProduceTopic(wire.SchemasTopic), kgo.ConsumeTopics(wire.SchemasTopic)))
+		defer foreign.Close()
+		w.Must("delete as Karapace", func(ctx context.Context) error {
+			return foreign.ProduceSync(ctx, kgo.KeySliceRecord([]byte(`{"subject":null,"magic":0,"keytype":"CONFIG"}`), []byte{})).FirstErr()
+		})
+		v.play(`
+			GET /config => {"compatibilityLevel":"BACKWARD"}
+			POST /troupe/take-over => {}`)
+		kept := map[string]bool{}
+		w.Await("no key has a value", func(ctx context.Context) error {
+			for _, r := range foreign.PollFetches(ctx).Records() {
+				kept[string(r.Key)] = r.Value != nil
+			}
+			if len(kept) != 2 || slices.Contains(slices.Collect(maps.Values(kept)), true) {
+				return fmt.Errorf("whether compaction keeps each key = %v", kept)
+			}
+			return nil
+		})
 	})
 }
 

@@ -11,6 +11,7 @@
 //	schemas.go      calls by id and GUID
 //	subjects.go     calls by subject
 //	settings.go     calls for levels, modes and the owner of the topic
+//	metadata.go     calls about the registry itself
 //	answers.go      schemas and lists in JSON
 //	server.go       the port
 //	login.go        users at the port

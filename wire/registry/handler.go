@@ -52,13 +52,14 @@ var (
 // Handler answers the requests of clients that are authenticated already. It is safe for concurrent use.
 type Handler struct {
 	backend  func() Backend
+	build    Build
 	lanes    [len(laneWidths)]*semaphore.Weighted
 	answered *prometheus.CounterVec
 }
 
 // NewHandler returns a handler, and registers its metric. The function backend returns nil while the broker serves no clients.
-func NewHandler(backend func() Backend, metrics prometheus.Registerer) *Handler {
-	h := &Handler{backend: backend, answered: prometheus.NewCounterVec(prometheus.CounterOpts{
+func NewHandler(backend func() Backend, build Build, metrics prometheus.Registerer) *Handler {
+	h := &Handler{backend: backend, build: build, answered: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "troupe_registry_requests_total", Help: "Requests to the built-in schema registry, by HTTP status of the answer.",
 	}, []string{"status"})}
 	h.answered.WithLabelValues(strconv.Itoa(http.StatusOK))
@@ -85,6 +86,7 @@ type call struct {
 	request
 
 	backend   Backend
+	build     Build
 	examiner  *catalog.Examiner
 	client    rights.Client // with the action ReadSchemas
 	allFields bool          // whether the client accepts fields that it does not know
@@ -109,7 +111,7 @@ func (h *Handler) serve(ctx context.Context, client rights.Client, q *wire.Regis
 	}
 	defer h.lanes[route.lane].Release(1)
 	client.Action, client.Arguments = rights.ReadSchemas, request.String()
-	answer, err := route.serve(&call{request, backend, backend.Examiner(ctx), client, allFields}, ctx)
+	answer, err := route.serve(&call{request, backend, h.build, backend.Examiner(ctx), client, allFields}, ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -53,7 +53,19 @@ func parseRequest(q *wire.RegistryRequest) (_ *route, r request, err error) {
 	for i, pattern := range strings.Split(found.path, "/") {
 		err = cmp.Or(err, r.setArgument(pattern, segments[i]))
 	}
-	return found, r, err
+	return found, r, cmp.Or(err, r.refuseUnsupportedQuery())
+}
+
+// unsupportedParameters ask for tags, or select by rules or associations. An answer that ignored them would be wrong.
+var unsupportedParameters = []string{"findTags", "ruleType", "resourceType", "associationType", "lifecycle"}
+
+func (r *request) refuseUnsupportedQuery() error {
+	for _, name := range unsupportedParameters {
+		if r.query.Get(name) != "" {
+			return catalog.Errorf(catalog.NotPermitted, "this registry does not support the parameter %s", name)
+		}
+	}
+	return nil
 }
 
 func (r *request) setArgument(pattern, segment string) (err error) {
@@ -119,7 +131,7 @@ func (r *request) selects(deleted bool) bool {
 	if r.flag("deletedOnly") {
 		return deleted
 	}
-	return !deleted || r.flag("deleted")
+	return !deleted || r.flag("deleted") || r.flag("deletedAsNegative")
 }
 
 func (r *request) decode(body any) error {
@@ -133,13 +145,15 @@ func (r *request) decode(body any) error {
 type offer struct {
 	wire.SchemaText
 
-	id, version int32
+	id, version    int32 // the version may be catalog.Latest
+	propagatesTags bool
 }
 
 func (r *request) offer() (o offer, _ error) {
 	var body struct {
-		Schema, SchemaType string
-		ID, Version        int32
+		Schema, SchemaType  string
+		ID, Version         int32
+		PropagateSchemaTags bool
 		// The array limits the memory, since the decoder skips further elements. The catalog refuses a full array.
 		References [definition.MaxReferences + 1]*wire.SchemaReference
 
@@ -149,7 +163,9 @@ func (r *request) offer() (o offer, _ error) {
 		return o, err
 	}
 	o.Format, o.Text = strings.ToUpper(cmp.Or(body.SchemaType, definition.Avro)), body.Schema
-	o.id, o.version = max(body.ID, 0), max(body.Version, 0)
+	o.id = max(body.ID, 0)
+	o.version = max(body.Version, catalog.Latest)
+	o.propagatesTags = body.PropagateSchemaTags
 	if o.Text == "" {
 		return o, catalog.Errorf(catalog.InvalidSchema, `the body needs the field "schema", with the schema as a string`)
 	}
@@ -183,7 +199,7 @@ func (r *request) decodeSettings(body any, code catalog.Code, supported ...strin
 		delete(others, name)
 	}
 	if err := refuseUnsupported(code, others); err != nil {
-		return catalog.Errorf(code, "%v; the call takes %s", err, strings.Join(supported, " and "))
+		return catalog.Errorf(code, "%v; the call takes %s", err, strings.Join(supported, ", "))
 	}
 	return nil
 }

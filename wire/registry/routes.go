@@ -32,8 +32,10 @@ type route struct {
 
 var routes = []route{
 	{"GET", "", known, constant(struct{}{})},
-	{"GET", "contexts", known, constant([]string{defaultContext})},
+	{"GET", "contexts", known, (*call).listContexts},
 	{"GET", "schemas/types", known, constant([]string{definition.JSON, definition.Protobuf, definition.Avro})},
+	{"GET", "v1/metadata/id", known, (*call).showClusterID},
+	{"GET", "v1/metadata/version", known, (*call).showBuild},
 
 	{"GET", "schemas", listing, (*call).listSchemas},
 	{"GET", "schemas/ids/{id}", known, bySchema((*call).showSchema)},

@@ -15,7 +15,9 @@ func bySchema(show show) func(*call, context.Context) (any, error) {
 			if err != nil {
 				return nil, err
 			}
-			return uses[0], nil
+			// Another registry may have stored the id in several spellings. Then a subject gets its own.
+			own := slices.IndexFunc(uses, func(v *catalog.Version) bool { return v.Subject == c.query.Get("subject") })
+			return uses[max(own, 0)], nil
 		})
 	}
 }
@@ -25,7 +27,7 @@ func (c *call) uses(all *catalog.Catalog) (uses []*catalog.Version, err error) {
 	if c.guid != nil {
 		uses, err = all.ByGUID(*c.guid)
 	} else {
-		uses, err = all.ByID(c.id, c.query.Get("subject"))
+		uses, err = all.ByID(c.examiner, c.id, c.query.Get("subject"))
 	}
 	if err != nil {
 		return nil, err

@@ -137,7 +137,7 @@ func newPublicPort(all *catalog.Catalog, cfg registry.Config) publicPort {
 	cfg.Passwords = func(string) *sasl.Server {
 		return must(sasl.NewServer(sasl.Config{Mechanisms: []string{sasl.Plain}, Passwords: map[string]wire.Secret{"alice": wire.NewSecret("example")}}))
 	}
-	handler := registry.NewHandler(func() registry.Backend { return fixedBackend{all: all} }, prometheus.NewRegistry())
+	handler := registry.NewHandler(func() registry.Backend { return fixedBackend{all: all} }, registry.Build{}, prometheus.NewRegistry())
 	return publicPort{registry.NewServer(handler, slog.New(slog.DiscardHandler), cfg).Handler}
 }
 

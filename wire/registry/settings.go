@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/catalog"
@@ -25,32 +26,64 @@ func (c *call) getConfig(ctx context.Context) (any, error) {
 	return config, nil
 }
 
+// configFields are the settings that a request can set.
+var configFields = []string{"compatibility", "normalize", "validateNewSchemas"}
+
 func (c *call) setConfig(ctx context.Context) (any, error) {
 	var body struct {
 		Level     catalog.Level `json:"compatibility,omitempty"`
 		Normalize *bool         `json:"normalize,omitempty"`
+		Validate  *bool         `json:"validateNewSchemas,omitempty"`
 	}
-	if err := c.decodeSettings(&body, catalog.InvalidLevel, "compatibility", "normalize"); err != nil {
+	if err := c.decodeSettings(&body, catalog.InvalidLevel, configFields...); err != nil {
 		return nil, err
 	}
-	// KafkaJS sets the level after the first version of a subject. A producer may not change the level, but may ask for the present one.
-	if c.onlyProduces() && body.Normalize == nil {
-		all, err := c.backend.Read(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if config, _ := all.Config(c.subject); config.Level() == body.Level {
-			return body, nil
-		}
+	all, err := c.backend.Read(ctx)
+	if err != nil {
+		return nil, err
 	}
-	q := wire.ChangeSchemas{Action: wire.SchemaSetConfig, Level: string(body.Level)}
+	q := wire.ChangeSchemas{Action: wire.SchemaSetConfig, Level: string(body.Level), Unset: c.unsetFields(all)}
+	// KafkaJS sets the level after the first version of a subject. A producer may not change the level, but may ask for the present one.
+	onlyLevel := body.Normalize == nil && body.Validate == nil && len(q.Unset) == 0
+	if config, _ := all.Config(c.subject); onlyLevel && config.Level() == body.Level && c.onlyProduces() {
+		return body, nil
+	}
 	c.client.Arguments += fmt.Sprintf(" compatibility=%.50s", body.Level)
 	if body.Normalize != nil {
 		q.SetsNormalize, q.Normalize = true, *body.Normalize
 		c.client.Arguments += fmt.Sprintf(" normalize=%t", q.Normalize)
 	}
-	_, err := c.change(ctx, rights.ConfigureSchemas, q)
+	if body.Validate != nil {
+		q.SetsValidate, q.Validate = true, *body.Validate
+		c.client.Arguments += fmt.Sprintf(" validateNewSchemas=%t", q.Validate)
+	}
+	if len(q.Unset) > 0 {
+		c.client.Arguments += fmt.Sprintf(" unset=%.200s", strings.Join(q.Unset, ","))
+	}
+	_, err = c.change(ctx, rights.ConfigureSchemas, q)
 	return body, err
+}
+
+// unsetFields returns the subject's own settings that a valid body removes. As in Confluent's registry, null removes a setting. So does any
+// value for an unsupported setting from another registry's log, since decodeSettings accepts only empty ones.
+func (c *call) unsetFields(all *catalog.Catalog) (unset []string) {
+	var fields map[string]any
+	_ = c.decode(&fields) // decodeSettings has checked the body
+	for name, value := range fields {
+		switch {
+		case slices.Contains(configFields, name) && value != nil:
+			continue
+		case name == "compatibility":
+			name = "compatibilityLevel"
+		case name == "compatibilityLevel": // some clients have one type for requests and answers, and send its empty field
+			continue
+		}
+		if all.HasOwnSetting(c.subject, name) {
+			unset = append(unset, name)
+		}
+	}
+	slices.Sort(unset)
+	return unset
 }
 
 func (c *call) onlyProduces() bool {
@@ -101,6 +134,9 @@ func (c *call) deleteMode(ctx context.Context) (any, error) {
 	all, err := c.read(ctx, rights.ConfigureSchemas)
 	if err != nil {
 		return nil, err
+	}
+	if c.subject == "" && c.flag("recursive") {
+		return nil, catalog.Errorf(catalog.NotPermitted, "this registry does not support recursive=true: delete the mode of each subject")
 	}
 	former, _ := all.Mode(c.subject)
 	_, err = c.backend.Change(ctx, &wire.ChangeSchemas{Action: wire.SchemaDeleteMode, Subject: c.subject})

@@ -58,7 +58,12 @@ func (c *call) listVersions(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return page(c, c.visible(versions), func(v *catalog.Version) (any, error) { return v.Number, nil })
+	return page(c, c.visible(versions), func(v *catalog.Version) (any, error) {
+		if v.Deleted && c.flag("deletedAsNegative") {
+			return -v.Number, nil
+		}
+		return v.Number, nil
+	})
 }
 
 // byKnownVersion returns the call that shows something of a numbered version that never changes.
@@ -116,6 +121,9 @@ func (c *call) register(ctx context.Context) (any, error) {
 	if err == nil && len(o.References) > 0 {
 		err = c.backend.ReadKnown(ctx, func(all *catalog.Catalog) error { return c.checkReferences(all, o) })
 	}
+	if err == nil && o.propagatesTags {
+		err = c.refuseTags(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +135,9 @@ func (c *call) register(ctx context.Context) (any, error) {
 	done, err := c.change(ctx, action, wire.ChangeSchemas{
 		Action: wire.SchemaRegister, Schema: o.SchemaText, ID: o.id, Version: o.version, Normalize: c.flag("normalize"),
 	})
+	if catalog.CodeOf(err) == catalog.Incompatible && c.flag("force") {
+		return nil, catalog.Errorf(catalog.Incompatible, "%v; this registry does not support force=true: set the level NONE instead", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +146,21 @@ func (c *call) register(ctx context.Context) (any, error) {
 		answer.GUID, answer.Version = done.GUID, done.Versions[0]
 	}
 	return answer, nil
+}
+
+// refuseTags returns an error if the latest version may have tags, which Confluent's registry would copy into the new schema. Avro and JSON
+// Schema have them in "confluent:tags", and Protobuf in options such as (confluent.field_meta).tags.
+func (c *call) refuseTags(ctx context.Context) error {
+	all, err := c.read(ctx, rights.RegisterSchema)
+	if err != nil {
+		return err
+	}
+	latest, _ := all.Version(c.subject, catalog.Latest, false)
+	if latest != nil && strings.Contains(latest.Text, "confluent") && strings.Contains(latest.Text, "tags") {
+		return catalog.Errorf(catalog.InvalidSchema,
+			`this registry does not support the field "propagateSchemaTags": write the tags of version %d into the schema`, latest.Number)
+	}
+	return nil
 }
 
 func (c *call) checkCompatibility(ctx context.Context) (any, error) {

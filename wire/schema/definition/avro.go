@@ -20,7 +20,11 @@ var (
 )
 
 // avroSchema is a schema in Avro.
-type avroSchema struct{ root *avroType }
+type avroSchema struct {
+	root    *avroType
+	records []*avroType // those that the text itself defines
+	flaws   []Flaw      // without those of the defaults, which take longer to find
+}
 
 func (s avroSchema) recordName([]int32) string { return s.root.name.String() }
 
@@ -82,7 +86,8 @@ type avroParser struct {
 	named             map[avroName]*avroType
 	open              map[avroName]bool    // the named types that enclose the current position
 	outlines          map[*avroType]string // of first definitions, whose text can be much longer than that of each copy
-	records           []*avroType          // to be validated at the end
+	records           []*avroType          // whose defaults can be validated only at the end
+	flaws             []Flaw
 }
 
 func parseAvro(text string, references []File, strict bool) (form, error) {
@@ -97,7 +102,15 @@ func parseAvro(text string, references []File, strict bool) (form, error) {
 	if err != nil {
 		return nil, err
 	}
-	return avroSchema{root}, validateAvroDefaults(p.records)
+	if strict {
+		switch flaws, err := invalidAvroDefaults(p.records); {
+		case err != nil:
+			return nil, err
+		case len(flaws) > 0:
+			return nil, errors.New(flaws[0].Reason)
+		}
+	}
+	return avroSchema{root, p.records, p.flaws}, nil
 }
 
 func (p *avroParser) parseText(text string) (*avroType, error) {
@@ -137,12 +150,14 @@ func (p *avroParser) parseType(source *tree, namespace string) (_ *avroType, err
 
 // find returns a named type. Like Java, it also finds a type without a namespace, once its definition is complete.
 func (p *avroParser) find(name, namespace string) (*avroType, error) {
-	known := p.named[newAvroName(name, namespace)]
-	if bare := (avroName{short: name}); known == nil && (!p.open[bare] || !p.strict) {
-		known = p.named[bare]
-	}
-	if known == nil || name[0] == '.' {
-		return nil, fmt.Errorf("unknown type %.200q: define it before its first use, or add a reference", newAvroName(name, namespace))
+	const unknown = "unknown type %.200q: define it before its first use, or add a reference"
+	full, bare := newAvroName(name, namespace), avroName{short: name}
+	known := cmp.Or(p.named[full], p.named[bare])
+	switch {
+	case known == nil || name[0] == '.':
+		return nil, fmt.Errorf(unknown, full)
+	case p.named[full] == nil && p.open[bare]:
+		return known, p.flaw(false, unknown, full)
 	}
 	return known, nil
 }
@@ -223,25 +238,40 @@ func (p *avroParser) parseNames(t *avroType, namespace string) error {
 	case slices.Contains(avroPrimitives, full):
 		return fmt.Errorf("%s has the name of a primitive type", t)
 	}
-	names := []string{t.name.short}
-	if t.source.get("namespace") != nil || t.name.namespace != namespace { // an inherited namespace is valid
-		names = strings.Split(full, ".")
+	inherited := t.source.get("namespace") == nil && t.name.namespace == namespace
+	if !inherited && t.name.namespace != "" {
+		if err := p.validateNames(true, strings.Split(t.name.namespace, ".")...); err != nil {
+			return err
+		}
 	}
-	aliases, err := avroStrings(t.source, "aliases")
+	names := []string{t.name.short}
+	aliases, err := p.parseAliases(t.source)
 	for _, alias := range aliases {
 		name := newAvroName(alias, t.name.namespace)
 		t.aliases, names = append(t.aliases, name), append(names, name.short)
 	}
-	return cmp.Or(err, p.validateNames(names...))
+	return cmp.Or(err, p.validateNames(false, names...))
 }
 
-func (p *avroParser) validateNames(names ...string) error {
+// parseAliases returns the aliases of a type or a field. Avro for Python does not check them, so Karapace has stored any value.
+func (p *avroParser) parseAliases(source *tree) ([]string, error) {
+	aliases, err := avroStrings(source, "aliases")
+	if err != nil {
+		return nil, p.flaw(false, "%v", err)
+	}
+	return aliases, nil
+}
+
+func (p *avroParser) validateNames(ofNamespace bool, names ...string) error {
 	for _, name := range names {
 		if len(name) > maxAvroNameBytes {
 			return fmt.Errorf("%w: a name has more than %d bytes", ErrTooLarge, maxAvroNameBytes)
 		}
-		if p.strict && !avroIdentifier.MatchString(name) {
-			return fmt.Errorf("invalid name %q: use letters, digits and _, and do not begin with a digit", name)
+		if p.importing || avroIdentifier.MatchString(name) {
+			continue
+		}
+		if err := p.flaw(ofNamespace, "invalid name %q: use letters, digits and _, and do not begin with a digit", name); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -259,10 +289,10 @@ func (p *avroParser) parseEnum(t *avroType) error {
 		}
 		t.symbols[symbol] = true
 	}
-	if symbol := t.source.get("default"); p.strict && symbol.is(treeString) && !t.symbols[symbol.text] {
-		return fmt.Errorf("the default %.200s is not one of the symbols", symbol)
+	if symbol := t.source.get("default"); symbol.is(treeString) && !t.symbols[symbol.text] {
+		err = p.flaw(false, "the default %.200s is not one of the symbols", symbol)
 	}
-	return p.validateNames(symbols...)
+	return cmp.Or(err, p.validateNames(false, symbols...))
 }
 
 func (p *avroParser) parseRecord(t *avroType) error {
@@ -283,7 +313,7 @@ func (p *avroParser) parseRecord(t *avroType) error {
 		}
 		t.fields, t.byName[field.name] = append(t.fields, field), field
 	}
-	if p.strict {
+	if !p.importing {
 		p.records = append(p.records, t)
 	}
 	return nil
@@ -296,12 +326,14 @@ func (p *avroParser) parseField(field *avroField, namespace string) (err error) 
 	value := field.source.get("default")
 	field.defaultValue = cmp.Or(quotedNumber(value, field.typ), value)
 	field.order = cmp.Or(strings.ToLower(field.source.get("order").str()), "ascending")
-	if p.strict && !slices.Contains([]string{"ascending", "descending", "ignore"}, field.order) {
-		return errors.New(`"order" must be ascending, descending or ignore`)
+	if !slices.Contains([]string{"ascending", "descending", "ignore"}, field.order) {
+		if err := p.flaw(false, `"order" must be ascending, descending or ignore`); err != nil {
+			return err
+		}
 	}
-	aliases, err := avroStrings(field.source, "aliases")
+	aliases, err := p.parseAliases(field.source)
 	field.aliases = withoutRepeats(aliases)
-	return cmp.Or(err, p.validateNames(field.name))
+	return cmp.Or(err, p.validateNames(false, field.name))
 }
 
 // avroStrings returns an optional attribute that is an array of strings.

@@ -16,8 +16,8 @@ func quotedNumber(value *tree, t *avroType) *tree {
 	return nil
 }
 
-// validateAvroDefaults checks that each default fits the type of its field.
-func validateAvroDefaults(records []*avroType) error {
+// invalidAvroDefaults describes the defaults that do not fit the types of their fields.
+func invalidAvroDefaults(records []*avroType) (flaws []Flaw, _ error) {
 	var work findings
 	for _, record := range records {
 		for _, field := range record.fields {
@@ -25,13 +25,15 @@ func validateAvroDefaults(records []*avroType) error {
 			case field.defaultValue == nil || field.typ.admits(field.defaultValue, &work):
 			case quotedNumber(field.defaultValue, field.typ) != nil: // NaN or an infinity
 			case work.exhausted():
-				return fmt.Errorf("%w: its defaults need more than %d steps to validate", ErrTooLarge, maxSteps)
+				return nil, fmt.Errorf("%w: its defaults need more than %d steps to validate", ErrTooLarge, maxSteps)
 			default:
-				return fmt.Errorf("%s: field %s: the default %.200s does not fit the type %s", record, field.name, field.defaultValue, field.typ)
+				reason := fmt.Sprintf("%.200s: field %.200s: the default %.200s does not fit the type %.200s",
+					record, field.name, field.defaultValue.sorted(), field.typ)
+				flaws = append(flaws, Flaw{Reason: reason, Usual: true})
 			}
 		}
 	}
-	return nil
+	return flaws, nil
 }
 
 // admits reports whether a value is a valid default. As in Java, any branch of a union will do, and so will any string

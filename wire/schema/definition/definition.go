@@ -67,12 +67,20 @@ func Parse(format, text string, references []File) (*Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A registry stores the print, and clients send it back. It can be longer than the text.
-	if size := len(d.Text()); size > MaxBytes || size+sizeOf(references) > MaxTotalBytes {
-		return nil, fmt.Errorf("%w: it has %d bytes when printed, and the limit is %d, or %d with its references",
-			ErrTooLarge, size, MaxBytes, MaxTotalBytes)
+	if err := CheckPrint(d.Text(), references); err != nil {
+		return nil, err
 	}
 	return d, nil
+}
+
+// CheckPrint returns an error if the Text of a new schema is too large. A registry stores this print, and clients send it back. It can be
+// longer than the parsed text.
+func CheckPrint(text string, references []File) error {
+	if size := len(text); size > MaxBytes || size+sizeOf(references) > MaxTotalBytes {
+		return fmt.Errorf("%w: it has %d bytes when printed, and the limit is %d, or %d with its references",
+			ErrTooLarge, size, MaxBytes, MaxTotalBytes)
+	}
+	return nil
 }
 
 // ParseStored is like Parse, but also accepts what older registries hold, such as invalid defaults and names. Only
