@@ -39,23 +39,21 @@ func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, delet
 			return v, nil
 		}
 	}
-	return c.matchResolved(e, subject, offered, deleted)
+	return c.matchLoosely(e, subject, offered, deleted)
 }
 
-// matchResolved returns the newest version that equals an Avro schema once the version's references are written out, or nil.
-// As in Confluent's registry, the reverse is no match: a client that names references wants them stored.
-func (c *Catalog) matchResolved(e *Examiner, subject string, offered *offer, deleted bool) (*Version, error) {
-	if offered.text.Format != definition.Avro || len(offered.text.References) > 0 {
-		return nil, nil
-	}
+// matchLoosely returns the newest version whose loose form equals an offer, or nil. So an Avro schema with its references written out finds
+// the version with the references. As in Confluent's registry, the reverse is no match: a client that names references wants them stored.
+func (c *Catalog) matchLoosely(e *Examiner, subject string, offered *offer, deleted bool) (*Version, error) {
 	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
-		if len(v.References) == 0 {
+		hasLooseForm := v.Format == definition.JSON || v.Format == definition.Avro && len(v.References) > 0
+		if !hasLooseForm {
 			continue
 		}
-		switch meaning, err := e.resolvedMeaning(c, v.Schema); {
+		switch meaning, err := e.looseMeaning(c, v.Schema); {
 		case err != nil:
 			return nil, err
-		case meaning == offered.meaning:
+		case meaning == offered.looseMeaning:
 			return v, nil
 		}
 	}

@@ -31,6 +31,7 @@ type offer struct {
 	printed, normalized wire.SchemaText
 	meaning             digest
 	flaws               []definition.Flaw // none if the parse is strict
+	looseMeaning        digest            // an Avro offer keeps its references in it
 	verdicts            map[trial][]string
 }
 
@@ -110,6 +111,10 @@ func (o *offer) parse() {
 		o.parsed, o.printed, o.normalized = parsed, o.text, o.text
 		o.printed.Text, o.normalized.Text = parsed.Text(), parsed.Normalized()
 		o.meaning = digestOf(o.normalized)
+		o.looseMeaning = o.meaning
+		if o.text.Format == definition.JSON {
+			o.looseMeaning = digestOf(wire.SchemaText{Format: o.text.Format, Text: parsed.Loose(), References: o.text.References})
+		}
 		if !o.strict {
 			o.flaws = parsed.Flaws()
 		}
@@ -123,10 +128,13 @@ func (e *Examiner) meaning(c *Catalog, s *Schema) (digest, error) {
 	})
 }
 
-// resolvedMeaning is like meaning, for an Avro schema with its references written out.
-func (e *Examiner) resolvedMeaning(c *Catalog, s *Schema) (digest, error) {
-	return e.digestOnce(c, s, &s.resolvedMeaning, func(d *definition.Definition) wire.SchemaText {
-		return wire.SchemaText{Format: s.Format, Text: d.NormalizedResolved()}
+// looseMeaning is like meaning, for the form that Definition.Loose returns.
+func (e *Examiner) looseMeaning(c *Catalog, s *Schema) (digest, error) {
+	return e.digestOnce(c, s, &s.looseMeaning, func(d *definition.Definition) wire.SchemaText {
+		if s.Format == definition.Avro {
+			return wire.SchemaText{Format: s.Format, Text: d.Loose()}
+		}
+		return wire.SchemaText{Format: s.Format, Text: d.Loose(), References: s.References}
 	})
 }
 

@@ -26,7 +26,7 @@ type Schema struct {
 	words   words                  // likewise
 	meaning atomic.Pointer[digest] // of the normal form; nil until an Examiner has needed it
 
-	resolvedMeaning atomic.Pointer[digest] // like meaning, with the references written out
+	looseMeaning atomic.Pointer[digest] // like meaning, of the loose form
 }
 
 // Version is a schema in a subject. It is immutable.

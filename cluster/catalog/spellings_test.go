@@ -149,3 +149,20 @@ func TestOwnPrintsAndOtherSchemasWithTheSameWordsKeepTheirOwnIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestJSONSchemaIsFoundWithKarapacesNumbers(t *testing.T) {
+	r := load(t, foreign("s", 1, 7, `{"maximum":1000000.0,"multipleOf":1e-05}`, `"schemaType":"JSON",`))
+	r.Apply(foreign("t", 1, 7, `{"maximum":1E+6,"multipleOf":0.00001}`, `"schemaType":"JSON",`))
+	if problems := r.problems(); problems != nil {
+		t.Errorf("problems = %q, want none", problems)
+	}
+	r.do(level("s", "NONE"))
+	for text, same := range map[string]bool{`{"multipleOf":0.00001,"maximum":1e6}`: true, `{"multipleOf":0.00002,"maximum":1e6}`: false} {
+		q := add("s", text)
+		q.Schema.Format = "JSON"
+		id := r.do(q).ID
+		if v, _ := r.Version("s", catalog.Latest, false); (id == 7) != same || !same && v.Text != text {
+			t.Errorf("%s: id = %d, latest text = %s; want the id 7 (%t), or else the client's spelling", text, id, v.Text, same)
+		}
+	}
+}

@@ -101,11 +101,11 @@ func (e *Examiner) ambiguous(c *Catalog, uses []*Version) (bool, error) {
 		if v.content == uses[0].content {
 			continue
 		}
-		first, err := e.meaning(c, uses[0].Schema)
+		first, err := e.looseMeaning(c, uses[0].Schema)
 		if err != nil {
 			return false, err
 		}
-		other, err := e.meaning(c, v.Schema)
+		other, err := e.looseMeaning(c, v.Schema)
 		if err != nil {
 			return false, err
 		}

@@ -43,12 +43,9 @@ func (d *Definition) Resolved() string {
 	return d.Text()
 }
 
-// NormalizedResolved is the normal form of Resolved.
-func (d *Definition) NormalizedResolved() string {
-	if s, ok := d.form.(avroSchema); ok {
-		return avroPrinter{normalize: true, resolve: true, defined: map[*avroType]bool{}}.use(s.root, "").String()
-	}
-	return d.Normalized()
+// loose is the normal form of Resolved.
+func (s avroSchema) loose() string {
+	return avroPrinter{normalize: true, resolve: true, defined: map[*avroType]bool{}}.use(s.root, "").String()
 }
 
 // outline returns what two definitions of one name must have in common.

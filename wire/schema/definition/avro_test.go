@@ -91,8 +91,8 @@ func TestResolvedAvroDefinesEachReferencedTypeAtItsFirstUse(t *testing.T) {
 	if got.Resolved() != want {
 		t.Errorf("resolved = %s, want %s", got.Resolved(), want)
 	}
-	if want := mustParse(t, Avro, want).Normalized(); got.NormalizedResolved() != want {
-		t.Errorf("normalized and resolved = %s, want %s", got.NormalizedResolved(), want)
+	if want := mustParse(t, Avro, want).Normalized(); got.Loose() != want {
+		t.Errorf("loose form = %s, want %s", got.Loose(), want)
 	}
 }
 

@@ -132,6 +132,15 @@ func (d *Definition) Text() string { return d.form.text() }
 // descriptor of it if a nested message follows a map.
 func (d *Definition) Normalized() string { return d.form.normalized() }
 
+// Loose is like Normalized, but equal for more spellings, and only for comparing. An Avro schema has its references written out. A JSON Schema
+// has one spelling for each number, since Karapace stores 0.00001 as 1e-05.
+func (d *Definition) Loose() string {
+	if f, ok := d.form.(interface{ loose() string }); ok {
+		return f.loose()
+	}
+	return d.Normalized()
+}
+
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and the Text of any other schema.
 func (d *Definition) Serialized() string {
 	if file, ok := d.form.(*protoFile); ok {

@@ -27,6 +27,27 @@ func (f *jsonForm) recordName([]int32) string { return f.document.get("title").s
 // normalized sorts only keys, like Confluent.
 func (f *jsonForm) normalized() string { return f.document.sorted().String() }
 
+// loose spells each number with a fraction or an exponent as the nearest double, which is all that Karapace keeps of it.
+func (f *jsonForm) loose() string { return withDoubles(f.document.sorted()).String() }
+
+// withDoubles replaces the numbers within the arrays and objects of a tree. It changes no number itself, since copies of a tree share them.
+func withDoubles(t *tree) *tree {
+	for i, item := range t.items {
+		t.items[i] = withDoubles(item)
+	}
+	for key, member := range t.members {
+		t.members[key] = withDoubles(member)
+	}
+	if !t.is(treeNumber) || !strings.ContainsAny(t.text, ".eE") {
+		return t
+	}
+	number, err := strconv.ParseFloat(t.text, 64)
+	if err != nil { // out of range
+		return t
+	}
+	return javaDouble(number)
+}
+
 // jsonParser finds the subschemas that the root of a schema leads to. It does not validate unused definitions.
 type jsonParser struct {
 	places    map[*tree]jsonPlace
