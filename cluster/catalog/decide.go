@@ -25,12 +25,10 @@ func writing(records ...Record) Decision { return Decision{Records: records} }
 
 // Decide returns the records for a change, or an *Error. It does not change the catalog.
 func (c *Catalog) Decide(q *wire.ChangeSchemas, env Env) (Decision, error) {
-	if q.Action == wire.SchemaFinishDeletions { // allowed in every mode
-		return c.finishDeletions(), nil
-	}
 	d, err := c.decide(q, env)
 	changesMode := q.Action == wire.SchemaSetMode || q.Action == wire.SchemaDeleteMode
-	if err == nil && len(d.Records) > 0 && !changesMode {
+	inEveryMode := changesMode || q.Action == wire.SchemaFinishDeletions
+	if err == nil && len(d.Records) > 0 && !inEveryMode {
 		err = c.checkWritable(q.Subject)
 	}
 	if err != nil {
@@ -59,6 +57,8 @@ func (c *Catalog) decide(q *wire.ChangeSchemas, env Env) (Decision, error) {
 		return c.setMode(q)
 	case wire.SchemaDeleteMode:
 		return c.deleteSetting(keyMode, q.Subject)
+	case wire.SchemaFinishDeletions:
+		return c.finishDeletions(), nil
 	}
 	return Decision{}, Errorf(NotPermitted, "the registry's leader does not know the action %.50q", q.Action)
 }

@@ -81,8 +81,9 @@ func TestDeletedStaysDeletedAfterCompactionInAnySpelling(t *testing.T) {
 		}
 		r.wantFinalDeletions()
 		changes := []change{
+			{Action: wire.SchemaDeleteConfig, Subject: "é"},
+			{Action: wire.SchemaDeleteMode},
 			drop("é", 1), erase("é", 1), drop("é", 0), erase("é", 0), add("é", `"long"`), level("é", "FULL"), mode("", "READWRITE"),
-			{Action: wire.SchemaDeleteConfig, Subject: "é"}, {Action: wire.SchemaDeleteMode},
 		}
 		for _, q := range rapid.SliceOfN(rapid.SampledFrom(changes), 0, 6).Draw(t, "changes") {
 			_, _ = r.try(q)
