@@ -2,6 +2,7 @@ package definition
 
 import (
 	"cmp"
+	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -25,6 +26,9 @@ func encodingOf(field protoreflect.FieldDescriptor) protoreflect.Kind {
 
 // protoChecker compares the messages of two files, and the imported messages that their fields use. Messages match by
 // name, and fields by number. Enums, options and services do not matter.
+//
+// A change passes only if the reader can read all records of the writer. Some such changes fail nevertheless, as in
+// Confluent's registry: a removed message, a removed field that was required or in a oneof, and another label of a number.
 type protoChecker struct {
 	found *findings
 	queue []messagePair
@@ -46,7 +50,7 @@ func (f *protoFile) check(other form, found *findings) {
 	for i := 0; i < len(c.queue) && found.step(); i++ {
 		c.compareFields(c.queue[i].reader.Fields(), c.queue[i].writer.Fields())
 		for _, oneof := range listed(c.queue[i].reader.Oneofs()) {
-			c.compareOneof(oneof, c.queue[i].writer)
+			c.compareOneof(oneof, c.queue[i].reader, c.queue[i].writer)
 		}
 	}
 }
@@ -88,25 +92,48 @@ func (c *protoChecker) compareFields(readers, writers protoreflect.FieldDescript
 		}
 	}
 	for _, writer := range listed(writers) {
-		if c.found.step() && required(writer) && !required(readers.ByNumber(writer.Number())) {
-			c.add(writer, "the writer requires field %d, but the reader does not", writer.Number())
+		if c.found.step() && required(writer) && readers.ByNumber(writer.Number()) == nil {
+			c.add(writer, "the writer requires field %d, but the reader lacks it", writer.Number())
 		}
 	}
 }
 
 func (c *protoChecker) compareTypes(reader, writer protoreflect.FieldDescriptor) {
-	fits := encodingOf(reader) == encodingOf(writer)
 	switch {
-	case !fits:
-	case reader.Message() != nil:
-		if fits = reader.IsMap() && writer.IsMap() || reader.Message().FullName() == writer.Message().FullName(); fits {
-			c.enqueue(reader.Message(), writer.Message())
-		}
-	case encodingOf(reader) != protoreflect.StringKind:
-		fits = reader.IsList() == writer.IsList() // repeated numbers can be packed
-	}
-	if !fits {
+	case !typesFit(reader, writer):
 		c.add(reader, "the reader's %s cannot read the writer's %s in field %d", describeField(reader), describeField(writer), reader.Number())
+	case reader.Message() != nil:
+		c.enqueue(reader.Message(), writer.Message())
+	case encodingOf(reader) != protoreflect.StringKind:
+		c.compareLabels(reader, writer)
+	}
+}
+
+// typesFit reports whether a reader can decode a writer's field. The fields of two messages are compared later.
+func typesFit(reader, writer protoreflect.FieldDescriptor) bool {
+	switch {
+	case encodingOf(reader) != encodingOf(writer):
+		return false
+	case reader.Message() != nil:
+		return reader.IsMap() && writer.IsMap() || nameInPackage(reader.Message()) == nameInPackage(writer.Message())
+	default:
+		// A list of numbers can be packed, and only a list reads that.
+		return encodingOf(reader) == protoreflect.StringKind || reader.IsList() || !writer.IsList()
+	}
+}
+
+// nameInPackage returns the name of a message without its package. An imported message may move to another package.
+func nameInPackage(message protoreflect.MessageDescriptor) string {
+	name := strings.TrimPrefix(string(message.FullName()), string(message.ParentFile().Package()))
+	return strings.TrimPrefix(name, ".")
+}
+
+// compareLabels checks two fields with numbers. Confluent's registry lets them gain or lose a label, but not change it.
+func (c *protoChecker) compareLabels(reader, writer protoreflect.FieldDescriptor) {
+	read, written := protoLabel(reader), protoLabel(writer)
+	if read != "" && written != "" && read != written {
+		c.add(reader, "field %d is a number, so its label cannot change from the writer's %s to the reader's %s",
+			reader.Number(), writer.Cardinality(), reader.Cardinality())
 	}
 }
 
@@ -122,19 +149,18 @@ func describeField(field protoreflect.FieldDescriptor) string {
 }
 
 // compareOneof checks a oneof of the reader. It keeps only one of its fields, so the writer must never set two of them.
-func (c *protoChecker) compareOneof(oneof protoreflect.OneofDescriptor, writer protoreflect.MessageDescriptor) {
+func (c *protoChecker) compareOneof(oneof protoreflect.OneofDescriptor, reader, writer protoreflect.MessageDescriptor) {
 	if oneof.IsSynthetic() {
 		return
 	}
-	var origin protoreflect.Descriptor // the writer's oneof, or single field, that has become this oneof
 	if same := writer.Oneofs().ByName(oneof.Name()); same != nil {
-		origin = same
 		for _, written := range listed(same.Fields()) {
-			if oneof.Fields().ByNumber(written.Number()) == nil {
-				c.add(written, "the writer has field %d in the oneof %s, but the reader does not", written.Number(), oneof.Name())
+			if reader.Fields().ByNumber(written.Number()) == nil {
+				c.add(written, "the writer has field %d in the oneof %s, but the reader lacks it", written.Number(), oneof.Name())
 			}
 		}
 	}
+	var origin protoreflect.Descriptor // the writer's oneof, or single field, that has become this oneof
 	for _, field := range listed(oneof.Fields()) {
 		written := writer.Fields().ByNumber(field.Number())
 		if written == nil {

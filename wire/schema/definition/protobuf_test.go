@@ -142,7 +142,11 @@ func TestProtobufCompatibility(t *testing.T) {
 		{``, `message N {}`, "M.N: the reader lacks this message"},
 		{`message N { bool a = 1; }`, `message N { bytes a = 1; }`, "M.N.a: "},
 		{`repeated string a = 1; M b = 2; optional int32 c = 3;`, `string a = 1; repeated M b = 2; int32 c = 3;`, ""},
-		{`repeated int32 a = 1;`, `int32 a = 1;`, "M.a: the reader's repeated int32"},
+		{`repeated int32 a = 1; repeated double b = 2;`, `int32 a = 1; oneof o { double b = 2; }`, ""},
+		{`int32 a = 1;`, `repeated int32 a = 1;`, "M.a: the reader's int32 cannot read the writer's repeated int32"},
+		{`repeated int32 a = 1;`, `optional int32 a = 1;`, "M.a: field 1 is a number, so its label cannot change"},
+		{`optional int32 a = 1;`, `required int32 a = 1;`, "M.a: field 1 is a number, so its label cannot change"},
+		{`optional string a = 1; repeated M b = 2; oneof o { int32 c = 3; }`, `required string a = 1; required M b = 2; required int32 c = 3;`, ""},
 		{`map<int64, M> renamed = 1;`, `map<int32, M> a = 1; map<int32, M> b = 2;`, ""},
 		{`map<int32, bool> a = 1;`, `map<int32, M> a = 1;`, "M.AEntry.value: "},
 		{`required M a = 1;`, ``, "M.a: the reader requires field 1"},
@@ -152,7 +156,9 @@ func TestProtobufCompatibility(t *testing.T) {
 		{`oneof o { M a = 1; M b = 2; }`, `optional M a = 1;`, ""},
 		{`oneof renamed { M a = 1; M b = 2; }`, `oneof o { M a = 1; M b = 2; }`, ""},
 		{`oneof o { M a = 1; }`, `oneof o { M a = 1; M b = 2; }`, "M.b: the writer has field 2 in the oneof o"},
-		{`oneof o { M a = 1; M b = 2; }`, `M a = 1; oneof o { M b = 2; }`, "M.a: the reader has field 1 in the oneof o"},
+		{`oneof o { M a = 1; M b = 2; }`, `M a = 1; oneof o { M b = 2; }`, "M.b: the reader has field 2 in the oneof o, but the writer can set it together with a"},
+		{`oneof o { M a = 1; } M b = 2;`, `oneof o { M a = 1; M b = 2; }`, ""},
+		{`oneof o { M a = 1; } oneof p { M b = 2; }`, `oneof p { M a = 1; } oneof o { M b = 2; }`, ""},
 		{`oneof o { M a = 1; M b = 2; }`, `M a = 1; M b = 2;`, "M.b: the reader has field 2 in the oneof o"},
 	} {
 		head := textIf(!strings.Contains(c.reader+c.writer, "required"), proto3) + "message M {"
@@ -162,12 +168,16 @@ func TestProtobufCompatibility(t *testing.T) {
 }
 
 func TestProtobufCheckFollowsReferences(t *testing.T) {
-	order := func(id string) *Definition {
-		user := mustParse(t, Protobuf, proto3+"package a; message User {"+id+" id = 1; }")
-		return mustParse(t, Protobuf, proto3+`import "a/user.proto"; message Order { a.User by = 1; }`, File{"a/user.proto", user.Serialized()})
+	order := func(pkg, name, id string) *Definition {
+		user := mustParse(t, Protobuf, proto3+"package "+pkg+"; message "+name+" {"+id+" id = 1; }")
+		return mustParse(t, Protobuf, proto3+`import "user.proto"; message Order { `+pkg+"."+name+" by = 1; }", File{"user.proto", user.Serialized()})
 	}
-	wantReason(t, order("int64"), order("int32"), "")
-	wantReason(t, order("string"), order("int32"), "a.User.id: the reader's string")
+	writer := order("a", "User", "int32")
+	wantReason(t, order("a", "User", "int64"), writer, "")
+	wantReason(t, order("a", "User", "string"), writer, "a.User.id: the reader's string")
+	wantReason(t, order("b.c", "User", "int32"), writer, "")
+	wantReason(t, order("b.c", "User", "string"), writer, "b.c.User.id: the reader's string")
+	wantReason(t, order("a", "Person", "int32"), writer, "Order.by: the reader's message a.Person")
 }
 
 func FuzzProtobufText(f *testing.F) {
