@@ -127,6 +127,10 @@ func (e *partEncoder) encode(ctx context.Context, r *client.Record, document []b
 	for _, text := range found.Notes() {
 		e.remark(ctx, text)
 	}
+	if (id.Number != 0 || id.GUID != "") && found.IndexesInDoubt() {
+		e.remark(ctx, "the index of the message counts the maps before it, but the registered schema may not count them; "+
+			"to be sure, use the registry instead of the file")
+	}
 	id.InHeader = e.inHeader || exported.InHeader
 	data := id.AppendPrefix(make([]byte, 0, len(document)))
 	if id.InHeader {

@@ -26,6 +26,7 @@ func TestRecordsAreReadAsWrittenOrStderrSaysWhyNot(t *testing.T) {
 	var (
 		remote = "--schema-registry=" + registry.URL()
 		proto  = "--value-schema=" + savedAs(t, "p.proto", payments)
+		mapped = "--value-schema=" + savedAs(t, "m.proto", `syntax = "proto3"; message M { map<bool, bool> m = 1; message Paid { int32 cents = 1; } }`)
 		user   = avro(`{"name":"id","type":"int"},{"name":"name","type":"string"},{"name":"tags","type":{"type":"array","items":"string"}}`)
 		orders = avro(`{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"price","type":["null","int","double"]}`)
 		quoted = avro(`{"name":"p","type":{"type":"bytes","logicalType":"decimal","precision":"10","scale":"2"}}`)
@@ -41,6 +42,7 @@ func TestRecordsAreReadAsWrittenOrStderrSaysWhyNot(t *testing.T) {
 		{remote, refund, "--json --value-subject=payments", "as Refunded", "--json", `"id":2,"message":[1]`, ""},
 		{remote, refund, "--json --value-schema-id=2 --value-message=Paid", "as Paid", "--json", `"message":[0]`, ""},
 		{proto, refund, "--json", "", "--value-message=Paid", `{"cents":5}`, "names the message [1], but is read as Paid"},
+		{mapped, `{"cents":5}`, "--value-schema-id=9 --value-message=Paid", "counts the maps", "", `{"cents":5}`, "did not count maps"},
 		{schema: orders, line: order, read: "--where=at>=2026-01-31T10:00:00+01:00 --where=price<0", out: `{"int":-5}`},
 		{schema: orders, line: order, read: "--where=at>1769850000", readNote: "2 records not compared: the field at"},
 		{schema: orders, line: order, read: "--where=at>1769850000 --where=price>0"},

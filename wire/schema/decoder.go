@@ -103,6 +103,11 @@ func (d Decoder) decodeIdentified(dst []byte, s *Schema, id ID, payload []byte) 
 		name, _ := s.Message()
 		result.Notes = append(result.Notes, fmt.Sprintf("it names the message %v, but is read as %s, which is %v in the file", id.Message, name, s.Indexes()))
 	}
+	if !s.named && message.IndexesInDoubt() {
+		name, _ := message.Message()
+		result.Notes = append(result.Notes, fmt.Sprintf("it is read as %s, but means a later message if its producer did not count maps: "+
+			"use the registry instead of the file, or name the message", name))
+	}
 	return result
 }
 

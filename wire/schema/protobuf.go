@@ -190,6 +190,27 @@ func (s *Schema) Message() (name string, oneOfSeveral bool) {
 	return string(m.descriptor.FullName()), m.set.root.Messages().Len() > 1 || m.descriptor.Parent() != m.set.root
 }
 
+// IndexesInDoubt reports whether a message of a local file, or one that encloses it, follows a map. The file is numbered
+// as by protoc, which counts the entry of the map as a message. Only a registry's text tells whether a record counts it.
+func (s *Schema) IndexesInDoubt() bool {
+	m, ok := s.codec.(*protoMessage)
+	if !ok || m.set.root.Path() == registeredName {
+		return false
+	}
+	for d := m.descriptor; ; {
+		outer, nested := d.Parent().(protoreflect.MessageDescriptor)
+		if !nested {
+			return false
+		}
+		for i := range d.Index() {
+			if outer.Messages().Get(i).IsMapEntry() {
+				return true
+			}
+		}
+		d = outer
+	}
+}
+
 // Indexes returns the message indexes for Protobuf, and nil for the other types.
 func (s *Schema) Indexes() (indexes []int) {
 	if m, ok := s.codec.(*protoMessage); ok {
