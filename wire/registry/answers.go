@@ -60,8 +60,12 @@ func (c *call) describe(all *catalog.Catalog, s *catalog.Schema) (a schemaAnswer
 	if c.allFields || s.Format != definition.Avro {
 		a.Format = s.Format
 	}
-	if s.Format == definition.Protobuf && c.query.Get("format") == "serialized" {
+	// Each type of schema has its own formats, and ignores the others. As in Confluent's registry, the references stay in the answer.
+	switch format := c.query.Get("format"); {
+	case format == "serialized" && s.Format == definition.Protobuf:
 		err = c.examiner.Inspect(all, s, func(d *definition.Definition) { a.Text = d.Serialized() })
+	case format == "resolved" && s.Format == definition.Avro && len(s.References) > 0:
+		err = c.examiner.Inspect(all, s, func(d *definition.Definition) { a.Text = d.Resolved() })
 	}
 	return a, err
 }
