@@ -53,10 +53,11 @@ func (r *Registry) tryChange(ctx context.Context, q *wire.ChangeSchemas, examine
 	if (q.SetsValidate || len(q.Unset) > 0) && !r.Sys.Image.Load().AllowsSchemaSettings() {
 		return nil, errSettingsNeedUpgrade
 	}
-	if d, err := current.Decide(q, catalog.Env{Examiner: examiner}); err != nil || len(d.Records) == 0 {
+	state := r.Sys.Image.Load().Registry()
+	if d, err := current.Decide(q, catalog.Env{Examiner: examiner, ReadOnly: state.ReadOnly != nil}); err != nil || len(d.Records) == 0 {
 		return &d.Answer, err
 	}
-	if state := r.Sys.Image.Load().Registry(); state.ReadOnly != nil {
+	if state.ReadOnly != nil {
 		return nil, refusal(catalog.NotPermitted, state.ReadOnly)
 	} else if state.Topic == (wire.TopicID{}) {
 		if err := r.command(ctx, metadata.CreateInternalTopic{Name: wire.SchemasTopic}); err != nil {

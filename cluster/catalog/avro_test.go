@@ -20,14 +20,15 @@ func TestAvroWithItsReferencesWrittenOutIsTheSameSchema(t *testing.T) {
 	wantID := func(q change, want int32) {
 		t.Helper()
 		before := len(r.log)
-		v, err := r.Find(new(catalog.Examiner), q.Subject, q.Schema, false)
+		v, err := r.Find(new(catalog.Examiner), catalog.Lookup{Subject: q.Subject, Schema: q.Schema})
 		if id := r.do(q).ID; err != nil || v.ID != want || id != want || len(r.log) != before {
 			t.Errorf("%s: lookup = %v, %v; registration = %d with %d records; want the id %d and none", q.Schema.Text, v, err, id, len(r.log)-before, want)
 		}
 	}
 	wantID(add("orders", order(avro("a"))), first)
 	wantID(add("orders", order(avro("a", "b?"))), second)
-	if _, err := r.Find(new(catalog.Examiner), "orders", add("", order(avro("a", "c?"))).Schema, false); catalog.CodeOf(err) != catalog.SchemaNotFound {
+	other := catalog.Lookup{Subject: "orders", Schema: add("", order(avro("a", "c?"))).Schema}
+	if _, err := r.Find(new(catalog.Examiner), other); catalog.CodeOf(err) != catalog.SchemaNotFound {
 		t.Errorf("lookup with another inner type: error = %v, want the code %d", err, catalog.SchemaNotFound)
 	}
 

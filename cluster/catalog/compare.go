@@ -1,25 +1,35 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/schema/definition"
 )
 
+// Lookup asks for the version of a subject that has a schema.
+type Lookup struct {
+	Subject   string
+	Schema    wire.SchemaText
+	Normalize bool // whether the client asks for normalization, which can change how it numbers messages (numbering.go)
+	Deleted   bool // whether soft-deleted versions count
+}
+
 // Find returns the newest version of a subject that means the same as a schema.
-func (c *Catalog) Find(e *Examiner, subject string, text wire.SchemaText, deleted bool) (*Version, error) {
-	if _, err := c.Version(subject, Latest, deleted); err != nil {
+func (c *Catalog) Find(e *Examiner, q Lookup) (*Version, error) {
+	if _, err := c.Version(q.Subject, Latest, q.Deleted); err != nil {
 		return nil, err
 	}
-	v, err := c.match(e, subject, text, deleted)
+	found, err := c.matchNumbered(e, q)
+	v := cmp.Or(found.own, found.substitute)
 	if v == nil && err == nil {
 		err = Errorf(SchemaNotFound, "Schema not found")
 	}
 	return v, err
 }
 
-// match is like Find, but returns nil if there is no such version. It compares texts first, which needs no parsing of stored schemas.
+// match returns the newest version that means the same as a schema, or nil. It compares texts first, which needs no parsing of stored schemas.
 func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, deleted bool) (*Version, error) {
 	if v := c.withText(subject, text, deleted); v != nil {
 		return v, nil

@@ -13,6 +13,7 @@ type Env struct {
 	Examiner *Examiner
 	Lineage  uint64 // changes whenever the log may have lost records; 0 if it never has
 	Random   uint64
+	ReadOnly bool // whether the log takes no records, as on a standby
 }
 
 // Decision is an accepted change. The answer is valid once the records are committed, as one batch, directly after those of the catalog.

@@ -29,6 +29,7 @@ type offer struct {
 	err                 error
 	parsed              *definition.Definition
 	printed, normalized wire.SchemaText
+	withoutEntries      wire.SchemaText // like printed, but no entry of a Protobuf map counts as a message
 	meaning             digest
 	flaws               []definition.Flaw // none if the parse is strict
 	looseMeaning        digest            // an Avro offer keeps its references in it
@@ -110,6 +111,8 @@ func (o *offer) parse() {
 	default:
 		o.parsed, o.printed, o.normalized = parsed, o.text, o.text
 		o.printed.Text, o.normalized.Text = parsed.Text(), parsed.Normalized()
+		o.withoutEntries = o.text
+		o.withoutEntries.Text = parsed.WithoutMapEntries()
 		o.meaning = digestOf(o.normalized)
 		o.looseMeaning = o.meaning
 		if o.text.Format == definition.JSON {

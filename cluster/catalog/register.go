@@ -14,10 +14,11 @@ func (c *Catalog) register(q *wire.ChangeSchemas, env Env) (Decision, error) {
 	if mode == Import && q.ID > 0 {
 		return c.importVersion(q, env.Examiner)
 	}
-	known, err := c.match(env.Examiner, q.Subject, q.Schema, false)
+	found, err := c.matchNumbered(env.Examiner, Lookup{Subject: q.Subject, Schema: q.Schema, Normalize: q.Normalize})
 	if err != nil {
 		return Decision{}, err
 	}
+	known := c.forRegistration(found, env)
 	wanted := known
 	if q.Version != 0 { // the schema must be this version, or become it
 		wanted, _ = c.Version(q.Subject, q.Version, false)
@@ -31,7 +32,9 @@ func (c *Catalog) register(q *wire.ChangeSchemas, env Env) (Decision, error) {
 	case q.ID > 0:
 		return Decision{}, Errorf(NotPermitted, "%s is not in the mode IMPORT, so the registry chooses the id", describe(q.Subject))
 	}
-	return c.addVersion(q, known, env)
+	renumbered := *q
+	renumbered.Schema = found.text
+	return c.addVersion(&renumbered, found.own, env)
 }
 
 // addVersion adds the next version of a subject. Known is an earlier version with the same schema, or nil.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -161,6 +162,44 @@ func TestFieldsAndParametersTakeEffectOrAreRefused(t *testing.T) {
 		if got := visit(w, b).send(`POST /subjects/s/versions?force=true {"schema":"\"int\""}`); !strings.Contains(got, "does not support force=true") {
 			w.T.Errorf("forced registration = %s, want a refusal that names the parameter", got)
 		}
+	})
+}
+
+func TestFormatResolvedWritesOutReferencesOfAvroOnly(t *testing.T) {
+	const (
+		references = `"references":[{"name":"F","subject":"f","version":1}]`
+		resolved   = `{"type":"array","items":{"type":"fixed","name":"F","size":1}}`
+	)
+	answer := fmt.Sprintf(`%s,"schema":%q}`, references, resolved)
+	virtual.Run(t, func(w *virtual.World) {
+		visit(w, found(w, 1).Brokers[0]).play(`
+			POST /subjects/f/versions {"schema":"{\"type\":\"fixed\",\"name\":\"F\",\"size\":1}"} => {"id":1}
+			POST /subjects/s/versions {"schema":"{\"type\":\"array\",\"items\":\"F\"}",` + references + `} => {"id":2}
+			GET /schemas/ids/2?format=resolved => {` + answer + `
+			GET /schemas/ids/2/schema?format=resolved => ` + resolved + `
+			GET /subjects/s/versions/latest?format=resolved => {"subject":"s","version":1,"id":2,` + answer + `
+			GET /subjects/s/versions/1/schema?format=resolved => ` + resolved + `
+			POST /subjects/s?format=resolved {"schema":` + strconv.Quote(resolved) + `} => {"subject":"s","version":1,"id":2,` + answer + `
+			GET /schemas/ids/2/schema => {"type":"array","items":"F"}
+			POST /subjects/j/versions {"schemaType":"JSON","schema":"{}"} => {"id":3}
+			POST /subjects/k/versions {"schemaType":"JSON","schema":"{\"$ref\":\"j\"}","references":[{"name":"j","subject":"j","version":1}]} => {"id":4}
+			GET /schemas/ids/4/schema?format=resolved => {"$ref":"j"}`)
+	})
+}
+
+func TestNormalizingLookupOfJavaFindsProtoFile(t *testing.T) {
+	const (
+		file = `{"schemaType":"PROTOBUF","schema":"message M { map<bool, bool> m = 1; message N {} }"}`
+		java = `{"schemaType":"PROTOBUF","schema":"message M { repeated .M.MEntry m = 1; ` +
+			`message MEntry { option map_entry = true; optional bool key = 1; optional bool value = 2; } message N {} }"}`
+	)
+	virtual.Run(t, func(w *virtual.World) {
+		visit(w, found(w, 1).Brokers[0]).play(`
+			POST /subjects/s/versions ` + file + ` => {"id":1}
+			POST /subjects/s ` + java + ` => error 40403
+			POST /subjects/s/versions ` + java + ` => {"id":2}
+			POST /subjects/s?normalize=true ` + java + ` => {"subject":"s","version":1,"id":1,
+			POST /subjects/s/versions?normalize=true ` + java + ` => {"id":1}`)
 	})
 }
 

@@ -108,7 +108,7 @@ func (c *call) lookUp(ctx context.Context) (any, error) {
 		if err := c.checkReferences(all, o); err != nil {
 			return nil, err
 		}
-		v, err := all.Find(c.examiner, c.subject, o.SchemaText, c.flag("deleted"))
+		v, err := all.Find(c.examiner, catalog.Lookup{Subject: c.subject, Schema: o.SchemaText, Normalize: c.flag("normalize"), Deleted: c.flag("deleted")})
 		if err != nil {
 			return nil, cmp.Or(c.check(rights.ReadSchemas), err)
 		}

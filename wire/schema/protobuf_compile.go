@@ -72,13 +72,22 @@ func protoSource(name, text string) (protocompile.SearchResult, error) {
 
 // decodeDescriptor returns nil if the text is no descriptor in base64.
 func decodeDescriptor(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	descriptor := ProtoDescriptor(text)
+	if descriptor == nil {
+		return nil, nil
+	}
+	descriptor.Name = &name
+	return descriptor, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
+}
+
+// ProtoDescriptor decodes a descriptor in base64, without validating it. It returns nil for any other text.
+func ProtoDescriptor(text string) *descriptorpb.FileDescriptorProto {
 	var descriptor descriptorpb.FileDescriptorProto
 	data, err := base64.StdEncoding.DecodeString(text)
-	if err == nil && (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) == nil {
-		descriptor.Name = &name
-		return &descriptor, prepareMessages(descriptor.MessageType, len(descriptor.GetPackage()))
+	if err != nil || (proto.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, &descriptor) != nil {
+		return nil
 	}
-	return nil, nil
+	return &descriptor
 }
 
 // JSONName returns the name that a field has in JSON by default: order_id becomes orderId.
@@ -93,12 +102,13 @@ func JSONName(field string) string {
 }
 
 // prepareMessages bounds the qualified names in a descriptor. It also adds the JSON names, which Python leaves out and
-// the compiler needs.
+// the compiler needs, and corrects the names of the entries of maps.
 func prepareMessages(messages []*descriptorpb.DescriptorProto, length int) error {
 	if length > maxNameBytes {
 		return ErrLongNames
 	}
 	for _, message := range messages {
+		renameMapEntries(message)
 		for _, field := range message.Field {
 			if field.JsonName == nil {
 				field.JsonName = new(JSONName(field.GetName()))

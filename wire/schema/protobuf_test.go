@@ -116,6 +116,40 @@ func TestProtobufMapsAndIndexesAsJavaRegistersThem(t *testing.T) {
 	}
 }
 
+func TestProtobufReadsMapOfJavasDynamicMessage(t *testing.T) {
+	s := mustParse(t, "a.proto", `syntax = "proto3"; package p; message M { repeated .p.M.tagsEntry tags = 1;
+		message tagsEntry { option map_entry = true; string key = 1; string value = 2; } }`)
+	wantJSON(t, s, []byte{10, 6, 10, 1, 'k', 18, 1, 'v'}, `{"tags":{"k":"v"}}`)
+}
+
+func TestRecordThatLocalFileMayMisnumberGetsNote(t *testing.T) {
+	const text = `syntax = "proto3"; message M { message Before {} map<bool, bool> m = 1; message After { message Inner {} } }`
+	fake := schematest.New(t)
+	id := fake.Add("m", typeProtobuf, text)
+	local := mustParse(t, "a.proto", text)
+	named, err := local.WithMessage("After")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		d       Decoder
+		indexes []byte
+		noted   bool
+	}{
+		"top level":       {Decoder{Value: local}, []byte{0}, false},
+		"before the map":  {Decoder{Value: local}, []byte{4, 0, 0}, false},
+		"after the map":   {Decoder{Value: local}, []byte{4, 0, 4}, true},
+		"inside of that":  {Decoder{Value: local}, []byte{6, 0, 4, 0}, true},
+		"named":           {Decoder{Value: named}, []byte{4, 0, 4}, false},
+		"from a registry": {Decoder{Registry: connect(t, RegistryConfig{URL: fake.URL()})}, []byte{4, 0, 2}, false},
+	} {
+		got := c.d.Decode(t.Context(), nil, Value, schematest.Prefix(id, c.indexes...), nil)
+		if got.Err != nil || len(got.Notes) > 0 != c.noted {
+			t.Errorf("%s: error = %v, notes = %q; want a note: %t", name, got.Err, got.Notes, c.noted)
+		}
+	}
+}
+
 func TestProtobufNeedsOnlyOptionsThatAffectPayloads(t *testing.T) {
 	s := mustParse(t, "a.proto", `syntax = "proto3"; option php_generic_services = false; option (owner) = "x";
 		message M { option (map_entry) = true; repeated E e = 1 [(rules).min = 1, packed = false, json_name = "list"]; }

@@ -26,6 +26,7 @@ func parseProtoText(name, text string) (protocompile.SearchResult, error) {
 	dropUnusedOptions(file)
 	err = walk.DescriptorProtos(file, func(_ protoreflect.FullName, element proto.Message) error {
 		if message, ok := element.(*descriptorpb.DescriptorProto); ok {
+			renameMapEntries(message)
 			if name == registeredName {
 				moveMapEntriesLast(message) // before the walk marks the entries that are spelled out
 			}
@@ -64,7 +65,7 @@ func declaresMapEntry(option *descriptorpb.UninterpretedOption) bool {
 
 // standardName returns the name of an option, or "" for a custom option.
 func standardName(option *descriptorpb.UninterpretedOption) string {
-	if option.Name[0].GetIsExtension() {
+	if len(option.Name) == 0 || option.Name[0].GetIsExtension() { // a descriptor can lack the name
 		return ""
 	}
 	return option.Name[0].GetNamePart()
@@ -82,6 +83,28 @@ func moveMapEntriesLast(message *descriptorpb.DescriptorProto) {
 		}
 	}
 	message.NestedType = slices.Concat(written, entries)
+}
+
+// renameMapEntries gives the entries of maps the names that protoc demands. For a dynamic message, Confluent's serializer
+// for Java writes them in another case, such as labelsEntry for LabelsEntry.
+func renameMapEntries(message *descriptorpb.DescriptorProto) {
+	entries := map[string]*descriptorpb.DescriptorProto{}
+	for _, nested := range message.NestedType {
+		if nested.GetOptions().GetMapEntry() || slices.ContainsFunc(nested.GetOptions().GetUninterpretedOption(), declaresMapEntry) {
+			entries[nested.GetName()] = nested
+		}
+	}
+	for _, field := range message.Field {
+		written := string(protoreflect.FullName(field.GetTypeName()).Name())
+		entry := entries[written]
+		if entry == nil {
+			continue
+		}
+		if name := JSONName("_"+field.GetName()) + "Entry"; strings.EqualFold(name, written) {
+			entry.Name = &name
+			field.TypeName = new(strings.TrimSuffix(field.GetTypeName(), written) + name)
+		}
+	}
 }
 
 // usedOptions affect payloads, their JSON, or whether a schema is valid.

@@ -23,6 +23,7 @@ func ParseProto(name, text string) (*descriptorpb.FileDescriptorProto, error) {
 	file := parsed.FileDescriptorProto()
 	return file, walk.DescriptorProtos(file, func(_ protoreflect.FullName, element proto.Message) error {
 		if message, ok := element.(*descriptorpb.DescriptorProto); ok {
+			renameMapEntries(message)
 			moveMapEntriesLast(message)
 		}
 		return nil

@@ -15,7 +15,7 @@ from typing import Any
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient, SchemaRegistryError, header_schema_id_serializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import message_factory
+from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, text_format
 from schema_judge import Case, avro_case, avro_record, json_case, protobuf_case
 
 LOGIN = sys.argv[1]
@@ -29,6 +29,14 @@ message Other { Events.Order order = 1; }
 message Events { message Order {
     int64 order_id = 1; Customer customer = 2; google.protobuf.Timestamp at = 3; google.type.Money price = 4; repeated sint32 sizes = 5;
 } }"""
+
+# A nested message after a map, as a file and as the descriptor that protoc makes of it.
+LABELLED_PROTO = 'syntax = "proto3"; message Labelled { map<bool, bool> labels = 1; message Paid { int32 cents = 1; } }'
+LABELLED_DESCRIPTOR = """name: "labelled.proto" syntax: "proto3" message_type { name: "Labelled"
+    field { name: "labels" number: 1 label: LABEL_REPEATED type: TYPE_MESSAGE type_name: ".Labelled.LabelsEntry" }
+    nested_type { name: "LabelsEntry" options { map_entry: true }
+        field { name: "key" number: 1 type: TYPE_BOOL } field { name: "value" number: 2 type: TYPE_BOOL } }
+    nested_type { name: "Paid" field { name: "cents" number: 1 type: TYPE_INT32 } } }"""
 
 LOOK_UP = {"auto.register.schemas": False}
 LATEST = {**LOOK_UP, "use.latest.version": True}
@@ -87,6 +95,19 @@ def protobuf_as_text() -> None:
         round_trip(top_level_case, "python-text", conf)
 
 
+def protobuf_with_map() -> None:
+    """A lookup finds the file. A registration adds a version, in which the nested message has Python's index."""
+    pool = descriptor_pool.Default()
+    pool.Add(text_format.Parse(LABELLED_DESCRIPTOR, descriptor_pb2.FileDescriptorProto()))
+    registry().register_schema("python-map-value", Schema(LABELLED_PROTO, "PROTOBUF"))
+    context = SerializationContext("python-map", MessageField.VALUE, [])
+    for name, fields, conf, versions in (("Labelled", {"labels": {True: True}}, LOOK_UP, [1]), ("Labelled.Paid", {"cents": 5}, {}, [1, 2])):
+        kind = message_factory.GetMessageClass(pool.FindMessageTypeByName(name))
+        data = ProtobufSerializer(kind, registry(), conf | {"normalize.schemas": True})(kind(**fields), context)
+        expect(ProtobufDeserializer(kind, None, registry())(data, context), kind(**fields))
+        expect(registry().get_versions("python-map-value"), versions)
+
+
 def administration() -> None:
     subject = "python/a b"
     first, wider, other = (Schema(json.dumps(avro_record("Python", {"amount": kind})), "AVRO") for kind in ("int", "long", "string"))
@@ -117,4 +138,5 @@ def administration() -> None:
 if __name__ == "__main__":
     serializers()
     protobuf_as_text()
+    protobuf_with_map()
     administration()

@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/troupe-mq/troupe/wire/schema"
 )
 
 // protoFile is a schema in Protobuf. A text and a descriptor both become a linked descriptor, which is then printed.
@@ -50,8 +52,26 @@ func sameIndexes(a, b protoreflect.MessageDescriptors) bool {
 func (f *protoFile) text() string { return f.printed }
 
 func (f *protoFile) normalized() string {
-	text, _ := printProto(f, true) // the first print had the same options
+	text, _ := printProto(f, protoStyle{normalize: true}) // the first print had the same options
 	return text
+}
+
+// WithoutMapEntries is like Text, but prints each map of a Protobuf schema as map<K, V>. The result differs from Text
+// only if a nested message follows the entry of a map, and that message then has a lower index.
+func (d *Definition) WithoutMapEntries() string {
+	file, ok := d.form.(*protoFile)
+	if !ok || !strings.Contains(file.printed, "map_entry") {
+		return d.Text()
+	}
+	text, _ := printProto(file, protoStyle{dropEntries: true}) // the first print had the same options, and more
+	return text
+}
+
+// SpelledAsByJava reports whether a Protobuf schema has a form that Confluent's serializer for Java sends: a text, or with
+// schema.format=serialized a descriptor named "default". The descriptors of other serializers have the name of their file.
+func SpelledAsByJava(text string) bool {
+	descriptor := schema.ProtoDescriptor(text)
+	return descriptor == nil || descriptor.GetName() == "default"
 }
 
 func (f *protoFile) serialized() string {

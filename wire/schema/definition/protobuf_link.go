@@ -60,7 +60,7 @@ func linkProto(text string, references []File) (*protoFile, error) {
 		return nil, err
 	}
 	file := &protoFile{descriptor: linked, symbols: l.symbols}
-	file.printed, err = printProto(file, false)
+	file.printed, err = printProto(file, protoStyle{})
 	return file, err
 }
 

@@ -18,10 +18,17 @@ import (
 var protoKeywords = strings.Fields(`bool bytes double enum extend extensions fixed32 fixed64 float group int32 int64 map
 	message oneof option optional repeated required reserved sfixed32 sfixed64 sint32 sint64 stream string uint32 uint64`)
 
+// protoStyle says how a print differs from the usual one.
+type protoStyle struct {
+	normalize   bool // qualify all types, and sort what has no order
+	dropEntries bool // print each map as map<K, V>, even if that changes message indexes
+}
+
 // protoPrinter prints a descriptor as a .proto file. Messages keep their order, because records name them by index.
 type protoPrinter struct {
-	file      *protoFile
-	normalize bool // qualify all types, and sort what has no order
+	protoStyle
+
+	file *protoFile
 
 	out         []byte
 	depth       int
@@ -30,8 +37,8 @@ type protoPrinter struct {
 	lookupBytes int  // of the names that relative has tried
 }
 
-func printProto(f *protoFile, normalize bool) (string, error) {
-	p, file := &protoPrinter{file: f, normalize: normalize}, f.descriptor
+func printProto(f *protoFile, style protoStyle) (string, error) {
+	p, file := &protoPrinter{protoStyle: style, file: f}, f.descriptor
 	p.header(file)
 	p.optionLines(file)
 	p.declarations(file, nil)
@@ -122,7 +129,7 @@ func (p *protoPrinter) declarations(scope protoScope, fields []protoreflect.Fiel
 		}
 	}
 	p.section()
-	spelledOut := spelledOutBelow(scope)
+	spelledOut := p.spelledOutBelow(scope)
 	for i, message := range listed(scope.Messages()) {
 		switch group := groups[message]; {
 		case group == nil && (!message.IsMapEntry() || i < spelledOut):
@@ -151,7 +158,10 @@ func (p *protoPrinter) declarations(scope protoScope, fields []protoreflect.Fiel
 
 // spelledOutBelow returns the index below which the entries of maps are printed as messages. Message indexes count only the
 // messages in a text, so map<K, V> would change the index of each message that follows its entry in a descriptor.
-func spelledOutBelow(scope protoScope) int {
+func (p *protoPrinter) spelledOutBelow(scope protoScope) int {
+	if p.dropEntries {
+		return 0
+	}
 	for i, message := range slices.Backward(listed(scope.Messages())) {
 		if !message.IsMapEntry() {
 			return i
@@ -167,7 +177,7 @@ func (p *protoPrinter) messageBody(message protoreflect.MessageDescriptor) {
 	}
 	p.reserved(reserved, int32(protowire.MaxValidNumber), message.ReservedNames())
 	p.optionLines(message)
-	fields, spelledOut := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number), spelledOutBelow(message)
+	fields, spelledOut := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number), p.spelledOutBelow(message)
 	for _, field := range fields {
 		if declaredOneof(field) == nil && !isGroup(field) {
 			p.field(field, field.IsMap() && field.Message().Index() >= spelledOut)
