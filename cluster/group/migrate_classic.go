@@ -241,10 +241,7 @@ func (g *Group) leaveConsumerGroup(t *turn, q *wire.LeaveGroup, call Call) {
 	cause := rebalanceCause{trigger: wire.MemberLeft}
 	for _, leaving := range q.Members {
 		m, err := c.findLeavingMember(leaving)
-		if err == nil && slices.Contains(departing, m) {
-			err = wire.Errorf(wire.UnknownMemberID, "the request lists the member twice")
-		}
-		if err == nil {
+		if err == nil && !slices.Contains(departing, m) {
 			if len(departing) == 0 {
 				cause.member, cause.detail = m.id, leaving.Reason
 			}

@@ -130,7 +130,7 @@ func TestLeaveGroupRemovesMembersOfBothProtocols(t *testing.T) {
 	// Each result repeats the ids of the request.
 	want := []string{
 		"gone/ NONE", "x/i FENCED_INSTANCE_ID", "x/ UNKNOWN_MEMBER_ID", "/i NONE",
-		string(classic.id) + "/ NONE", string(classic.id) + "/ UNKNOWN_MEMBER_ID",
+		string(classic.id) + "/ NONE", string(classic.id) + "/ NONE",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("results of LeaveGroup = %v, want %v", got, want)

@@ -233,8 +233,12 @@ func (topic *topicOffsets) checkDeleted(view wire.View) (deleted bool) {
 // deleteOffsetsOfDeletedTopics deletes the offsets of deleted topics.
 func (g *Group) deleteOffsetsOfDeletedTopics(t *turn) {
 	for _, topic := range g.offsets.sorted() {
-		if topic.checkDeleted(t.view) && !g.offsets.deleteTopic(t, g.id, topic) {
+		if !topic.checkDeleted(t.view) {
+			continue
+		}
+		if !g.offsets.deleteTopic(t, g.id, topic) {
 			return // the next change of a topic of the group, or the next expiry check, deletes the rest
 		}
+		g.keepUntilCheck(t)
 	}
 }

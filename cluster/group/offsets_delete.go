@@ -27,6 +27,7 @@ func (g *Group) deleteOffsets(t *turn, q *wire.DeleteOffsets, call Call) {
 				err = wire.Errorf(wire.CoordinatorNotAvailable, "too many offsets to delete at once: retry to delete the rest")
 			case committed:
 				g.offsets.deleteOffset(t, g.id, topic, p)
+				g.keepUntilCheck(t)
 			}
 			reply.Errs = append(reply.Errs, err)
 		}
@@ -62,6 +63,9 @@ func (g *Group) subscribed() topicSet {
 }
 
 // subscribed reads the subscriptions of the members. If a subscription cannot be read, it returns all topics.
+//
+// Kafka: a new subscription counts from the end of the rebalance. In Troupe it counts at once, since its member is about to fetch
+// the offsets.
 func (c *classicGroup) subscribed() topicSet {
 	topics := topicSet{names: map[string]bool{}}
 	for _, m := range c.members {

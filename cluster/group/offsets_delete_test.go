@@ -121,6 +121,40 @@ func TestOffsetsOfDeletedTopicAreDeleted(t *testing.T) {
 	}
 }
 
+func TestGroupOutlivesItsLastOffsetUntilNextCheck(t *testing.T) {
+	deleteOffset := &wire.DeleteOffsets{Group: "g", Topics: []wire.NamedPartitions{{Topic: "orders", Partitions: []int32{0}}}}
+	losses := map[string]func(*harness){
+		"deleted offset": func(h *harness) { ask[*wire.CommittedOffsets](h, deleteOffset) },
+		"deleted topic": func(h *harness) {
+			h.view = clusterOf(map[string]int{"payments": 3})
+			h.apply(h.g.TopicsChanged(h.view, h.now))
+		},
+	}
+	ends := map[string]func(*harness){
+		"deletion": func(h *harness) {
+			wantError(h.t, ask[*wire.DeletedGroup](h, &wire.DeleteGroup{Group: "g"}).Err, wire.None)
+		},
+		"check": func(h *harness) { h.advance(h.config.OffsetsCheckInterval) },
+	}
+	for loss, lose := range losses {
+		for name, end := range ends {
+			t.Run(loss+"/"+name, func(t *testing.T) {
+				h := newHarness(t)
+				h.wantCommitted(commitRequest(wire.OffsetCommit{Topic: "orders", Offset: 7}), wire.None)
+				lose(h)
+				if d := ask[*wire.GroupDescription](h, &wire.DescribeGroup{Group: "g"}); d.Err != nil || d.State != wire.GroupEmpty {
+					t.Errorf("group without its last offset = %+v, want an empty group", d)
+				}
+				wantError(t, ask[*wire.CommittedOffsets](h, deleteOffset).Err, wire.None)
+				end(h)
+				if !h.gone || !h.replayed().gone() {
+					t.Errorf("group is gone = %t, after replay = %t; want true, true", h.gone, h.replayed().gone())
+				}
+			})
+		}
+	}
+}
+
 func TestOlderMetadataImageDoesNotDeleteOffsets(t *testing.T) {
 	// The previous coordinator may have had a newer metadata image. An older image without the topic must not delete an
 	// acknowledged offset.

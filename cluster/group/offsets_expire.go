@@ -12,7 +12,7 @@ import (
 // of topics without a subscriber expire. An offset does not expire while a transaction has a pending offset for the same
 // partition.
 //
-// A group without members is deleted when it has neither committed nor pending offsets.
+// A check for expired offsets deletes a group that has no members, and neither committed nor pending offsets.
 //
 // Kafka: in an empty group, an offset that an operator commits expires together with the others. Here each offset is
 // kept at least for the retention time after its commit.
@@ -51,6 +51,17 @@ func (g *Group) scheduleExpiry(t *turn) {
 		g.offsets.nextExpiry = time.UnixMilli(g.earliestExpiry())
 	case g.empty() && (g.classic != nil && g.classic.logged || g.consumer != nil || g.streams != nil || !g.history.isEmpty()):
 		g.offsets.nextExpiry = t.now.Add(g.config.OffsetsCheckInterval) // a group without offsets is deleted at the next check
+	}
+}
+
+// keepUntilCheck is called after the deletion of offsets. If they were all that the group had, the group stays as an empty
+// classic group until the next check, as in Kafka. A clean-up that deletes a topic and then its groups relies on that.
+func (g *Group) keepUntilCheck(t *turn) {
+	if g.gone() {
+		g.classic = newClassicGroup(g)
+		g.classic.setState(t, wire.GroupEmpty)
+		g.classic.emitRecord(t)
+		g.scheduleExpiry(t)
 	}
 }
 

@@ -17,7 +17,8 @@ const (
 	maxFetchedBytes = 32 << 20
 )
 
-// fetch handles OffsetFetch. An unknown group has no committed offsets, which is no error.
+// fetch handles OffsetFetch. An unknown group and a share group have no committed offsets. That is no error, since
+// tools ask for the offsets of every listed group.
 func (g *Group) fetch(t *turn, q *wire.FetchOffsets) *wire.FetchedOffsets {
 	if g.consumer != nil {
 		if err := g.consumer.validateFetch(q); err != nil {
@@ -28,9 +29,6 @@ func (g *Group) fetch(t *turn, q *wire.FetchOffsets) *wire.FetchedOffsets {
 		if err := g.streams.validateFetch(q); err != nil {
 			return &wire.FetchedOffsets{Err: err}
 		}
-	}
-	if g.shares != nil {
-		return &wire.FetchedOffsets{Err: errShareGroup(g.id)}
 	}
 	if q.All {
 		return g.offsets.page(t.view, q.After, q.Stable)
@@ -57,6 +55,9 @@ func (g *Group) fetch(t *turn, q *wire.FetchOffsets) *wire.FetchedOffsets {
 
 // page returns as many offsets as fit into one reply, sorted by topic name and partition number. It begins after the given
 // partition.
+//
+// Kafka: leaves out a partition whose first offset is pending, also if the client asks for stable offsets. Troupe reports it as
+// unstable: a tool that copies the offsets would otherwise miss it.
 func (o *offsets) page(view wire.View, after wire.TopicNamePartition, stable bool) *wire.FetchedOffsets {
 	reply, bytes := &wire.FetchedOffsets{}, 0
 	for _, topic := range o.sortedFrom(after.Topic) {

@@ -54,7 +54,7 @@ func (c *PendingCommit) Refusal(err error) *wire.CommittedOffsets {
 //
 // Kafka: accepts a commit from a member that has no assignment in its generation yet. Troupe refuses it with ILLEGAL_GENERATION.
 func (g *Group) validateTransactionalCommit(t *turn, q *wire.CommitOffsets) error {
-	if q.Generation < 0 && q.Member == "" && q.Instance == "" {
+	if g.shares == nil && q.Generation < 0 && q.Member == "" && q.Instance == "" {
 		return nil
 	}
 	err := g.validateMemberCommit(t, q)

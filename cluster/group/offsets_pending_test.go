@@ -270,8 +270,10 @@ func TestDeletionRemovesPendingOffsets(t *testing.T) {
 					h.settle(nil)
 				}
 				h.endTransaction(4000, true)
-				if got := h.committed(0); got != wire.NoOffset || !h.gone {
-					t.Errorf("committed offset = %d, group removed = %v; want no offset and the group removed", got, h.gone)
+				got := h.committed(0)
+				h.advance(h.config.OffsetsCheckInterval)
+				if got != wire.NoOffset || !h.gone {
+					t.Errorf("committed offset = %d, group removed by the next check = %v; want no offset and the group removed", got, h.gone)
 				}
 			})
 		}

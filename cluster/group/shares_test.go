@@ -135,7 +135,12 @@ func TestGroupsDoNotChangeToOrFromShareGroups(t *testing.T) {
 		Group: "g", Member: "c", RebalanceTimeout: time.Minute, Subscribed: true, Topics: []string{"orders"}, OwnedTold: true,
 	}).Err, wire.GroupIDNotFound)
 	wantError(t, ask[*wire.CommittedOffsets](h.harness, &wire.CommitOffsets{Group: "g", Generation: -1, Offsets: []wire.OffsetCommit{{Topic: "orders"}}}).Err, wire.GroupIDNotFound)
-	wantError(t, ask[*wire.FetchedOffsets](h.harness, &wire.FetchOffsets{Group: "g", MemberEpoch: -1, All: true}).Err, wire.GroupIDNotFound)
+	wantError(t, ask[*wire.CommittedOffsets](h.harness, &wire.CommitOffsets{
+		Group: "g", Generation: -1, Offsets: []wire.OffsetCommit{{Topic: "orders"}}, Transaction: &wire.TransactionalCommit{},
+	}).Err, wire.GroupIDNotFound)
+	if all := ask[*wire.FetchedOffsets](h.harness, &wire.FetchOffsets{Group: "g", MemberEpoch: -1, All: true}); all.Err != nil || len(all.Offsets) > 0 {
+		t.Errorf("committed offsets of a share group = %+v, want none, and no error", all)
+	}
 	if l := h.g.Listed(); l.Type != wire.ShareGroup || l.State != wire.GroupEmpty || l.ProtocolType != "share" {
 		t.Errorf("listed group = %+v, want an empty share group", l)
 	}

@@ -81,6 +81,10 @@ func (c *Coordinator) endV2(t *turn, r *request, x *transaction, q *wire.EndTran
 	}
 }
 
+// errState refuses to end a transaction that is not open.
+//
+// Kafka: also opens a transaction for an AddPartitionsToTxn without partitions, and for a batch that it then refuses. Troupe opens
+// none, so the producer learns that its commit has no effect.
 func errState(x *transaction, commit bool) error {
 	verb := "aborted"
 	if commit {

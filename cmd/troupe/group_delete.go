@@ -114,7 +114,7 @@ func (d *groupDeletion) run(cmd *cobra.Command, std streams, bootstrap, question
 
 // deleteOffsets deletes the committed offsets of a group in the selected topics. It returns a message for the user.
 func deleteOffsets(ctx context.Context, c *client.Client, group string, selected []topicSelection) (string, error) {
-	committed, err := c.FetchOffsets(ctx, group)
+	committed, err := committedOffsets(ctx, c, group)
 	if err != nil {
 		return "", err
 	}

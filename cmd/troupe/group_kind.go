@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -25,12 +26,26 @@ type groupKind struct {
 
 var consumerGroups = groupKind{
 	command: "group", offset: "committed offset", hint: hintForGroup,
-	fetch: func(ctx context.Context, c *client.Client, group string) ([]client.GroupOffset, error) {
-		return c.FetchOffsets(ctx, group)
-	},
+	fetch: committedOffsets,
 	set: func(ctx context.Context, c *client.Client, group string, offsets []client.GroupOffset) error {
 		return c.CommitOffsets(ctx, group, offsets...)
 	},
+}
+
+// committedOffsets returns the offsets of a consumer group. It refuses a share group, which the broker reports as a group without offsets.
+func committedOffsets(ctx context.Context, c *client.Client, group string) ([]client.GroupOffset, error) {
+	offsets, err := c.FetchOffsets(ctx, group)
+	if err != nil || len(offsets) > 0 {
+		return offsets, err
+	}
+	described, err := c.DescribeGroup(ctx, group)
+	switch {
+	case errors.Is(err, client.ErrUnknownGroup): // a reset creates the group
+		return nil, nil
+	case err == nil && described.Type == wire.ShareGroup:
+		return nil, fmt.Errorf("committed offsets of group %s: %w: %w", group, client.ErrUnknownGroup, errIsShareGroup)
+	}
+	return nil, err
 }
 
 var shareGroups = groupKind{

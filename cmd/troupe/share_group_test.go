@@ -80,8 +80,11 @@ func TestShareGroupIsCreatedByResetAndDeleted(t *testing.T) {
 	if got := must(t, "", "group", "list", "--json", bootstrap); !strings.Contains(got, `"group": "g"`) || strings.Contains(got, "workers") {
 		t.Errorf("group list --json = %q, want only the classic group g", got)
 	}
-	if got := inProcess(t, "", "group", "describe", "workers", bootstrap); got.code != exitFailed || !strings.Contains(got.err, "troupe share-group describe workers") {
-		t.Errorf("group describe of a share group: exit code = %d, stderr = %q, want 1 and the right command", got.code, got.err)
+	for _, command := range []string{"describe workers", "reset workers --topic=jobs --to-earliest --dry-run", "delete workers --offsets --topic=jobs"} {
+		got := inProcess(t, "", append(strings.Fields("group "+command), bootstrap)...)
+		if got.code != exitFailed || !strings.Contains(got.err, "troupe share-group describe workers") {
+			t.Errorf("group %s for a share group = %+v, want a failure that names the command share-group", command, got)
+		}
 	}
 	if got := must(t, "", "group", "describe", bootstrap); strings.Contains(got, "workers") {
 		t.Errorf("group describe = %q, want no share group", got)
