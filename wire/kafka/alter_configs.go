@@ -76,6 +76,10 @@ func (c *conn) checkChanges(change *wire.AlterConfigs) error {
 	if err := c.checkResource(change.Resource); err != nil {
 		return err
 	}
+	if change.Resource.Type == wire.ConfigClientMetrics {
+		// Kafka: stores the subscription. Troupe refuses it, since an operator would wait in vain for the metrics.
+		return wire.Errorf(wire.InvalidRequest, "Troupe does not collect the metrics of clients (KIP-714), so it has no subscriptions for them")
+	}
 	seen := make(map[string]bool, len(change.Changes))
 	for _, config := range change.Changes {
 		switch {

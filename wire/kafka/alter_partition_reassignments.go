@@ -19,9 +19,10 @@ var alterPartitionReassignmentsShape = shape{
 }
 
 // alterPartitionReassignments moves partitions to other brokers. Null instead of a list of replicas cancels the reassignment of a partition
-// (KIP-455).
+// (KIP-455). If a request names a partition twice, the last entry counts, as in Kafka.
 func (c *conn) alterPartitionReassignments(q *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	asked := wire.AlterReassignments{SameFactor: q.Version >= 1 && !q.AllowReplicationFactorChange}
+	positions := map[namedPartition]int{} // in asked.Partitions
 	for i := range q.Topics {
 		t := &q.Topics[i]
 		for j := range t.Partitions {
@@ -29,6 +30,12 @@ func (c *conn) alterPartitionReassignments(q *kmsg.AlterPartitionAssignmentsRequ
 			if t.Partitions[j].Replicas != nil {
 				r.Replicas = replicas(t.Partitions[j].Replicas)
 			}
+			name := namedPartition{r.Topic, r.Partition}
+			if at, twice := positions[name]; twice {
+				asked.Partitions[at] = r
+				continue
+			}
+			positions[name] = len(asked.Partitions)
 			asked.Partitions = append(asked.Partitions, r)
 		}
 	}
@@ -50,11 +57,10 @@ func (c *conn) alterPartitionReassignments(q *kmsg.AlterPartitionAssignmentsRequ
 	for i := range q.Topics {
 		t := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		t.Topic = q.Topics[i].Topic
-		for range q.Topics[i].Partitions {
+		for j := range q.Topics[i].Partitions {
 			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			p.Partition = outcomes[0].Partition
-			p.ErrorCode, p.ErrorMessage = c.codeAndMessage(outcomes[0].Err)
-			outcomes = outcomes[1:]
+			p.Partition = q.Topics[i].Partitions[j].Partition
+			p.ErrorCode, p.ErrorMessage = c.codeAndMessage(outcomes[positions[namedPartition{t.Topic, p.Partition}]].Err)
 			t.Partitions = append(t.Partitions, p)
 		}
 		a.Topics = append(a.Topics, t)

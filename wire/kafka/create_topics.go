@@ -78,8 +78,14 @@ func newTopic(t *kmsg.CreateTopicsRequestTopic) (wire.NewTopic, error) {
 			topic.Assignment[i] = replicas(assigned.Replicas)
 		}
 	}
-	for _, config := range t.Configs {
-		topic.Configs = append(topic.Configs, wire.ConfigValue{Name: config.Name, Value: config.Value})
+	last := make(map[string]int, len(t.Configs)) // as in Kafka, the last value of a config counts
+	for i, config := range t.Configs {
+		last[config.Name] = i
+	}
+	for i, config := range t.Configs {
+		if last[config.Name] == i {
+			topic.Configs = append(topic.Configs, wire.ConfigValue{Name: config.Name, Value: config.Value})
+		}
 	}
 	return topic, nil
 }

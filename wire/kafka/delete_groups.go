@@ -15,7 +15,12 @@ func (c *conn) deleteGroups(q *kmsg.DeleteGroupsRequest) kmsg.Response {
 	ctx, cancel := c.context(groupMillis)
 	defer cancel()
 	a := kmsg.NewPtrDeleteGroupsResponse()
+	seen := make(map[string]bool, len(q.Groups))
 	for _, group := range q.Groups {
+		if seen[group] { // one result, as in Kafka: a second attempt would not find the group
+			continue
+		}
+		seen[group] = true
 		_, err := askCoordinator[wire.DeletedGroup](ctx, c, &wire.DeleteGroup{Group: wire.GroupID(group)})
 		g := kmsg.NewDeleteGroupsResponseGroup()
 		g.Group = group

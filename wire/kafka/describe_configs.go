@@ -43,6 +43,9 @@ func (c *conn) describeResource(asked *kmsg.DescribeConfigsRequestResource) ([]w
 	if err := cmp.Or(c.client().CheckConfigs(resource), c.checkResource(resource)); err != nil {
 		return nil, err
 	}
+	if resource.Type == wire.ConfigClientMetrics {
+		return nil, nil // Kafka: returns the defaults of a subscription. Troupe collects no metrics of clients, so there are none.
+	}
 	return c.server.backend.DescribeConfigs(resource)
 }
 

@@ -34,9 +34,14 @@ func (c *conn) electLeaders(q *kmsg.ElectLeadersRequest) kmsg.Response {
 	if !all {
 		asked.Partitions = []wire.TopicNamePartition{}
 	}
+	twice := duplicates{} // a partition has one election, however often the request names it
 	for i := range q.Topics {
+		name := q.Topics[i].Topic
 		for _, partition := range q.Topics[i].Partitions {
-			asked.Partitions = append(asked.Partitions, wire.TopicNamePartition{Topic: q.Topics[i].Topic, Partition: partition})
+			twice.add(name, partition)
+			if !twice.has(name, partition) {
+				asked.Partitions = append(asked.Partitions, wire.TopicNamePartition{Topic: name, Partition: partition})
+			}
 		}
 	}
 	ctx, cancel := c.context(q.TimeoutMillis)

@@ -16,7 +16,6 @@ import (
 // Versions of Fetch in which its layout or behaviour changes.
 const (
 	fetchHasSessions = 7
-	fetchZstd        = 10
 	fetchRack        = 11
 	fetchFlexible    = 12
 	fetchTopicIDs    = 13
@@ -450,7 +449,7 @@ func (r *resolver) resolve(p *fetchPart) error {
 	key.partition = 0
 	if r.topic.ID == (wire.TopicID{}) && r.err == nil || key != r.last {
 		r.last = key
-		r.topic, r.err = fetchTopic(&r.client, &key, r.version)
+		r.topic, r.err = topicOf(&r.client, r.version >= fetchTopicIDs, key.id, key.name)
 	}
 	switch {
 	case r.err == nil && (p.key.partition < 0 || p.key.partition >= r.topic.Partitions):
@@ -463,14 +462,6 @@ func (r *resolver) resolve(p *fetchPart) error {
 		}
 	}
 	return r.err
-}
-
-func fetchTopic(client *rights.Client, key *partKey, version int16) (wire.Topic, error) {
-	topic, err := topicOf(client, version >= fetchTopicIDs, key.id, key.name)
-	if err == nil && version < fetchZstd && topic.Limits != nil && topic.Limits.Compression == "zstd" {
-		err = wire.UnsupportedCompressionType
-	}
-	return topic, err
 }
 
 // refusalPause is the pause before a fetch is refused for lack of memory. It slows down clients that retry at once.

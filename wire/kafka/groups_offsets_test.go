@@ -100,6 +100,18 @@ func TestOffsetFetchOfUnknownGroupReturnsNoOffsets(t *testing.T) {
 	}
 }
 
+func TestOffsetFetchReturnsNegativeOffsetAsCommitted(t *testing.T) {
+	_, client, topic := coordinated(t, func(_ context.Context, q wire.GroupRequest) (wire.GroupReply, error) {
+		fetched := fetchedBy(q.(*wire.FetchOffsets))
+		fetched.Offsets[1].Offset = -2
+		return fetched, nil
+	})
+	p := askAt[*kmsg.OffsetFetchResponse](client, requestFor(9, topic), 7).Topics[0].Partitions[1]
+	if p.Offset != -2 || p.LeaderEpoch != 3 || *p.Metadata != "noted" {
+		t.Errorf("offset %d, leader epoch %d, metadata %q; want -2, 3 and noted", p.Offset, p.LeaderEpoch, *p.Metadata)
+	}
+}
+
 func TestOffsetFetchReturnsCommittedOffsetsInEveryVersion(t *testing.T) {
 	h, client, topic := coordinated(t, nil)
 	for version := int16(1); version <= 10; version++ {

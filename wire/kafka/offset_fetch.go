@@ -211,9 +211,10 @@ func (c *conn) allOffsets(ctx context.Context, asked *wire.FetchOffsets, view wi
 	}
 }
 
+// fetchedOffset returns an offset as it was committed, also a negative one: kafkajs commits -2 to rewind a group, and reads it back.
 func (c *conn) fetchedOffset(partition int32, f *wire.FetchedOffset) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := noOffset(partition, c.code(f.Err))
-	if f.Err == nil && f.Offset >= 0 {
+	if f.Err == nil {
 		metadata := f.Metadata // a pointer to f.Metadata would keep the whole reply in memory
 		p.Offset, p.LeaderEpoch, p.Metadata = int64(f.Offset), int32(f.LeaderEpoch), &metadata
 	}

@@ -130,6 +130,11 @@ func produceTopic(client *rights.Client, t *producedTopic, version int16) (wire.
 // validateBatch validates the batch of one partition. The checker enforces the limits of the topic, such as
 // max.message.bytes. If the topic has another compression type than the batch, a recompressed copy replaces the batch.
 func (c *conn) validateBatch(part *producedPartition, topic *wire.Topic, p *produceRequest, checker *record.Checker) error {
+	if p.version < produceZstd { // only the producer's codec counts, not that of a recompressed copy
+		if sent, err := record.ParseHeader(part.records); err == nil && sent.Codec() == record.Zstd {
+			return wire.UnsupportedCompressionType
+		}
+	}
 	nowMillis := p.received.UnixMilli()
 	checked, err := checker.CheckProduced(&c.schemas, part.records, topic, part.number, nowMillis)
 	if err != nil {
@@ -140,9 +145,6 @@ func (c *conn) validateBatch(part *producedPartition, topic *wire.Topic, p *prod
 			}
 		}
 		return err
-	}
-	if checked.Header.Codec() == record.Zstd && p.version < produceZstd {
-		return wire.UnsupportedCompressionType
 	}
 	if checked.Header.Transactional() {
 		part.inTxn, p.inTxn = true, true
