@@ -22,6 +22,8 @@
 //
 // registry_test.go tests the built-in schema registry with confluent-kafka, with franz-go, and with the two JavaScript clients in serializers/.
 //
+// The tables of single requests run against Troupe and against a node of Apache Kafka, which the tests start: see onTroupeAndKafka.
+//
 // The package console opens the web console of the brokers in a browser. The package monitoring reads the metrics of the brokers with
 // Prometheus.
 //

@@ -9,22 +9,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Troupe's error codes are the same as Kafka's, except where the table has another error code for Kafka. The test also passes
-// with Apache Kafka 4.4.
+// Troupe's error codes are the same as Kafka's, except where the table has another error code for Kafka.
 func TestInvalidGroupRequestsGetKafkaErrors(t *testing.T) {
 	t.Parallel()
-	for _, c := range badInput {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			want := c.want
-			if process == nil && c.kafka != "" {
-				want = c.kafka
-			}
-			if got := c.ask(newRawClient(t)); got != want {
-				t.Errorf("error codes = %s, want %s", got, want)
-			}
-		})
-	}
+	onTroupeAndKafka(t, func(t *testing.T, b testedBroker) {
+		for _, c := range badInput {
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				if got, want := c.ask(b.newRawClient(t)), b.expects(c.want, c.kafka); got != want {
+					t.Errorf("error codes = %s, want %s", got, want)
+				}
+			})
+		}
+	})
 }
 
 var badInput = []struct {

@@ -18,29 +18,23 @@ import (
 // The test sends the same requests to Troupe and to Apache Kafka.
 func TestGroupsAnswerLikeKafka(t *testing.T) {
 	t.Parallel()
-	skipWithBootstrap(t)
-	for broker, address := range map[string]string{"Troupe": bootstrap, "Kafka": apacheKafka(t)} {
-		newRawClientOf(t, address).awaitCoordinators()
+	onTroupeAndKafka(t, func(t *testing.T, b testedBroker) {
 		for _, c := range groupScenarios {
-			t.Run(broker+"/"+c.name, func(t *testing.T) {
+			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				want := c.want
-				if broker == "Kafka" {
-					want = cmp.Or(c.kafka, want)
-				}
-				a := newRawClientOf(t, address)
-				a.client = connect(t, address, kgo.RequestTimeoutOverhead(settleLimit)) // Kafka creates the topic for share groups during a request
-				if got := c.ask(a, address); got != want {
+				a := b.newRawClient(t)
+				a.client = connect(t, b.address, kgo.RequestTimeoutOverhead(settleLimit)) // Kafka creates the topic for share groups during a request
+				if got, want := c.ask(a), b.expects(c.want, c.kafka); got != want {
 					t.Errorf("answers =\n%s\nwant\n%s", got, want)
 				}
 			})
 		}
-	}
+	})
 }
 
 var groupScenarios = []struct {
 	name  string
-	ask   func(a *rawClient, address string) string
+	ask   func(a *rawClient) string
 	want  string
 	kafka string // Kafka's answers if they differ, or ""
 }{
@@ -57,18 +51,18 @@ var groupScenarios = []struct {
 	{"pattern: 900 names", subscribeToNames(900), "NONE 2", ""},
 	{"pattern: invalid", subscribeWith("(?!a)b"), "INVALID_REGULAR_EXPRESSION", ""},
 	{"pattern: many repetitions", subscribeWith(strings.Repeat("[ab]{1000}", 9)), "INVALID_REQUEST", "NONE"},
-	{"share offsets: an unknown group", func(a *rawClient, _ string) string { return a.shareOffsetAnswers(a.group()) }, "" +
+	{"share offsets: an unknown group", func(a *rawClient) string { return a.shareOffsetAnswers(a.group()) }, "" +
 		"all: NONE; named: NONE 0:NONE:-1:-1 0:NONE:-1:-1; delete: GROUP_ID_NOT_FOUND; " +
 		"alter: NONE NONE UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION; " +
 		"all: NONE 0:NONE:0:0; named: NONE 0:NONE:0:0 0:NONE:-1:-1; delete: NONE NONE UNKNOWN_TOPIC_OR_PARTITION", ""},
-	{"share offsets: a consumer group", func(a *rawClient, _ string) string {
+	{"share offsets: a consumer group", func(a *rawClient) string {
 		group := a.group()
 		a.joinedModern(group, nil)
 		return a.shareOffsetAnswers(group)
 	}, "" +
 		"all: NONE; named: NONE 0:NONE:-1:-1 0:NONE:-1:-1; delete: GROUP_ID_NOT_FOUND; alter: GROUP_ID_NOT_FOUND; " +
 		"all: NONE; named: NONE 0:NONE:-1:-1 0:NONE:-1:-1; delete: GROUP_ID_NOT_FOUND", ""},
-	{"share offsets: a group without a name", func(a *rawClient, _ string) string {
+	{"share offsets: a group without a name", func(a *rawClient) string {
 		return a.describeShareOffsets("", true) + "; " + a.alterShareOffsets("") + "; " + a.deleteShareOffsets("")
 	}, "all: INVALID_GROUP_ID; alter: INVALID_GROUP_ID; delete: INVALID_GROUP_ID", "all: NONE; alter: INVALID_GROUP_ID; delete: INVALID_GROUP_ID"},
 }
@@ -173,11 +167,11 @@ func earlierEpochAnswers(refusal string) string {
 
 // commitsWithEarlierEpoch returns a scenario in which a member loses one of two partitions, and gets it back (KIP-1251). The member
 // commits with the given version of TxnOffsetCommit, or with OffsetCommit if the version is 0.
-func commitsWithEarlierEpoch(protocol func(*rawClient, string) *rawMember, version int16) func(*rawClient, string) string {
-	return func(a *rawClient, address string) string {
+func commitsWithEarlierEpoch(protocol func(*rawClient, string) *rawMember, version int16) func(*rawClient) string {
+	return func(a *rawClient) string {
 		versions := kversion.V4_4_0()
 		versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), version)
-		a.client = connect(a.t, address, kgo.MaxVersions(versions), kgo.RequestTimeoutOverhead(settleLimit))
+		a.client = connect(a.t, a.address, kgo.MaxVersions(versions), kgo.RequestTimeoutOverhead(settleLimit))
 		x := &transactor{rawClient: a, name: a.group()}
 		if got := x.init(nil); got != "NONE" {
 			return "init: " + got
@@ -232,10 +226,10 @@ func (x *transactor) commitAs(m *rawMember, epoch int32, inTransaction bool, par
 }
 
 // tasksOfSecondInstance returns how many tasks of each subtopology two instances have, after the second one has joined.
-func tasksOfSecondInstance(a *rawClient, address string) string {
+func tasksOfSecondInstance(a *rawClient) string {
 	group, topics := a.group(), []string{uniqueName(), uniqueName()}
 	for _, topic := range topics {
-		must(a.t, franz{address}, request{Op: "create", Topic: topic, Partitions: 4})
+		must(a.t, franz{a.address}, request{Op: "create", Topic: topic, Partitions: 4})
 	}
 	members := []*rawMember{a.streamsMember(group, topics...), a.streamsMember(group, topics...)}
 	a.share(8, members[0])
@@ -261,8 +255,8 @@ func patternOfNames(topic string, n int) string {
 
 // subscribeToNames returns a scenario in which a member subscribes with a pattern that lists n names. The scenario returns the
 // error code, and the number of assigned partitions.
-func subscribeToNames(n int) func(*rawClient, string) string {
-	return func(a *rawClient, _ string) string {
+func subscribeToNames(n int) func(*rawClient) string {
+	return func(a *rawClient) string {
 		q := a.heartbeatRequest(a.group(), 0)
 		q.SubscribedTopicNames, q.SubscribedTopicRegex = nil, new(patternOfNames(a.topic, n))
 		var code int16
@@ -278,8 +272,8 @@ func subscribeToNames(n int) func(*rawClient, string) string {
 	}
 }
 
-func subscribeWith(pattern string) func(*rawClient, string) string {
-	return func(a *rawClient, _ string) string {
+func subscribeWith(pattern string) func(*rawClient) string {
+	return func(a *rawClient) string {
 		return changedBeat(func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.SubscribedTopicRegex = &pattern })(a)
 	}
 }

@@ -24,7 +24,6 @@ const (
 	limitedRecords = 300     // of 10,000 bytes
 )
 
-// The test also passes with Apache Kafka 4.4.
 func TestOnlyClientAboveItsQuotaSlowsDown(t *testing.T) {
 	t.Parallel()
 	javaCommand(t, configCommand) // skips the test early if Java is not installed
@@ -119,7 +118,7 @@ var recordsPerSecond = regexp.MustCompile(`records sent, ([0-9.]+) records/sec`)
 
 // limited returns a client with one limit. If kafka26 is true, the client sends requests only in the versions that Kafka 2.6
 // has.
-func limited(t *testing.T, quota string, limit float64, kafka26 bool) *rawClient {
+func (b testedBroker) limited(t *testing.T, quota string, limit float64, kafka26 bool) *rawClient {
 	t.Helper()
 	id := uniqueName()
 	options := []kgo.Opt{kgo.ClientID(id)}
@@ -131,11 +130,11 @@ func limited(t *testing.T, quota string, limit float64, kafka26 bool) *rawClient
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &id}},
 		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: quota, Value: limit}},
 	}}
-	a := &rawClient{t: t, client: connect(t, bootstrap, options...)}
+	a := &rawClient{t: t, client: connect(t, b.address, options...)}
 	if code := ask[*kmsg.AlterClientQuotasResponse](a, q).Entries[0].ErrorCode; code != 0 {
 		t.Fatalf("error of AlterClientQuotas = %s, want none", named(code))
 	}
-	if process == nil {
+	if b.isKafka {
 		time.Sleep(time.Second) // Kafka's brokers apply a change some time after they have answered it
 	}
 	return a
@@ -144,10 +143,14 @@ func limited(t *testing.T, quota string, limit float64, kafka26 bool) *rawClient
 // A client above its quota gets the same answers from Troupe and from Apache Kafka 4.4.
 func TestClientAboveItsQuotaGetsKafkaAnswers(t *testing.T) {
 	t.Parallel()
-	topic := newTopic(t, 1)
-	must(t, franz{bootstrap}, request{Op: "produce", Topic: topic, Codec: "none", Acks: "all", Records: []record{{Value: new([]byte)}}})
+	onTroupeAndKafka(t, askAboveQuota)
+}
+
+func askAboveQuota(t *testing.T, b testedBroker) {
+	topic := b.newRawClient(t).topic
+	must(t, franz{b.address}, request{Op: "produce", Topic: topic, Codec: "none", Acks: "all", Records: []record{{Value: new([]byte)}}})
 	t.Run("Fetch", func(t *testing.T) {
-		a := limited(t, "consumer_byte_rate", 20, false)
+		a := b.limited(t, "consumer_byte_rate", 20, false)
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 		id := ask[*kmsg.MetadataResponse](a, metadata).Topics[0].TopicID
@@ -177,7 +180,7 @@ func TestClientAboveItsQuotaGetsKafkaAnswers(t *testing.T) {
 		{"CreateTopics of an old client", true, "NONE, NONE"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			a := limited(t, "controller_mutation_rate", 10, tc.old)
+			a := b.limited(t, "controller_mutation_rate", 10, tc.old)
 			create := kmsg.NewPtrCreateTopicsRequest()
 			create.TimeoutMillis = 10_000
 			for range 2 {

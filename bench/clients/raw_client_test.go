@@ -16,6 +16,8 @@ import (
 
 // rawClient sends single requests, also invalid ones.
 type rawClient struct {
+	testedBroker
+
 	t        *testing.T
 	client   *kgo.Client
 	topic    string
@@ -46,6 +48,7 @@ func newRawClient(t *testing.T) *rawClient {
 func newRawClientOf(t *testing.T, bootstrap string) *rawClient {
 	t.Helper()
 	a := &rawClient{t: t, client: connect(t, bootstrap), topic: uniqueName(), assignor: "range"}
+	a.address = bootstrap
 	must(t, franz{bootstrap}, request{Op: "create", Topic: a.topic, Partitions: 2})
 	q := kmsg.NewPtrMetadataRequest()
 	q.Topics = []kmsg.MetadataRequestTopic{{Topic: &a.topic}}
@@ -70,7 +73,7 @@ func (a *rawClient) limitVersion(key kmsg.Key, version int16) {
 	a.t.Helper()
 	versions := kversion.V4_3_0()
 	versions.SetMaxKeyVersion(key.Int16(), version)
-	a.client = connect(a.t, bootstrap, kgo.MaxVersions(versions))
+	a.client = connect(a.t, a.address, kgo.MaxVersions(versions))
 }
 
 // inVersion returns a function that calls ask after it has limited the version of an API.

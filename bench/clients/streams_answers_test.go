@@ -11,26 +11,19 @@ import (
 )
 
 // Troupe answers invalid requests of Kafka Streams applications as Kafka does, except where the table has another answer
-// for Kafka. The test also passes with Apache Kafka 4.4, if TROUPE_CLIENTS_BOOTSTRAP is the address of Kafka. In that
-// case, the tests start no broker of their own, and the variable "process" is nil.
+// for Kafka.
 func TestInvalidStreamsGroupRequestsGetKafkaErrors(t *testing.T) {
 	t.Parallel()
-	for _, c := range badStreamsInput {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			want := c.want
-			if process == nil && c.kafka != "" {
-				want = c.kafka
-			}
-			got := c.ask(newRawClient(t))
-			for deadline := time.Now().Add(settleLimit); process == nil && got != want && time.Now().Before(deadline); {
-				got = c.ask(newRawClient(t)) // in Kafka, a coordinator may learn of a new topic later than the client does
-			}
-			if got != want {
-				t.Errorf("answer = %s, want %s", got, want)
-			}
-		})
-	}
+	onTroupeAndKafka(t, func(t *testing.T, b testedBroker) {
+		for _, c := range badStreamsInput {
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				if got, want := c.ask(b.newRawClient(t)), b.expects(c.want, c.kafka); got != want {
+					t.Errorf("answer = %s, want %s", got, want)
+				}
+			})
+		}
+	})
 }
 
 type (
@@ -192,9 +185,8 @@ func streamsLater(change func(*streamsBeat)) func(*rawClient) string {
 // another creates a topic, and returns its name.
 func (a *rawClient) another(partitions int32) string {
 	a.t.Helper()
-	name := newTopic(a.t, partitions)
-	if process == nil {
-		time.Sleep(time.Second) // in Kafka, a coordinator may learn of a new topic later than the client does
-	}
+	name := uniqueName()
+	must(a.t, franz{a.address}, request{Op: "create", Topic: name, Partitions: partitions})
+	a.awaitTopic(name)
 	return name
 }

@@ -20,23 +20,34 @@ import (
 // Apache Kafka 4.4 gives the same answers, except where the field "kafka" is set.
 func TestTransactionRequestsGetKafkaAnswers(t *testing.T) {
 	t.Parallel()
-	for _, c := range transactionRequests {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			want := c.want
-			if process == nil && c.kafka != "" { // the tests use the broker at TROUPE_CLIENTS_BOOTSTRAP, an Apache Kafka
-				want = c.kafka
-			}
-			a := newRawClient(t)
-			a.limitVersions(c.versions)
-			x := &transactor{rawClient: a, name: a.topic}
-			if got := c.ask(x); got != want {
-				t.Errorf("answer = %s, want %s", got, want)
-			}
-			if x.refused {
-				x.wantOnlyAccepted()
-			}
-		})
+	onTroupeAndKafka(t, func(t *testing.T, b testedBroker) {
+		b.newRawClient(t).awaitTransactionCoordinators()
+		for _, c := range transactionRequests {
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				a := b.newRawClient(t)
+				a.limitVersions(c.versions)
+				x := &transactor{rawClient: a, name: a.topic}
+				if got, want := c.ask(x), b.expects(c.want, c.kafka); got != want {
+					t.Errorf("answer = %s, want %s", got, want)
+				}
+				if x.refused {
+					x.wantOnlyAccepted()
+				}
+			})
+		}
+	})
+}
+
+// awaitTransactionCoordinators waits until the broker has loaded all 50 partitions of the topic for transactions. Until then,
+// ListTransactions fails.
+func (a *rawClient) awaitTransactionCoordinators() {
+	a.t.Helper()
+	for i := range 50 {
+		x := &transactor{rawClient: a, name: string(rune('A' + i))} // consecutive letters belong to consecutive partitions
+		if got := x.init(nil); got != "NONE" {
+			a.t.Fatalf("error of InitProducerId for %s = %s, want none", x.name, got)
+		}
 	}
 }
 
@@ -56,7 +67,7 @@ func (a *rawClient) limitVersions(limits versions) {
 	for key, version := range limits {
 		most.SetMaxKeyVersion(key.Int16(), version)
 	}
-	a.client = connect(a.t, bootstrap, kgo.MaxVersions(most))
+	a.client = connect(a.t, a.address, kgo.MaxVersions(most))
 }
 
 // transactor is a transactional producer that sends single requests.
@@ -73,7 +84,7 @@ type transactor struct {
 // wantOnlyAccepted fails the test if the partition has a record that the leader has refused.
 func (x *transactor) wantOnlyAccepted() {
 	x.t.Helper()
-	reader := franz{bootstrap}
+	reader := franz{x.address}
 	produce(x.t, reader, request{Topic: x.topic, Codec: "none", Acks: "all", Records: textRecords("end")}) // a refused record would come before this one
 	wantTexts(x.t, reader, request{Topic: x.topic}, append(slices.Repeat([]string{"value"}, x.accepted), "end")...)
 }
@@ -184,8 +195,9 @@ type batch struct {
 	producer wire.ProducerID
 	epoch    wire.ProducerEpoch
 	sequence wire.Sequence
-	plain    bool // whether the batch lacks the transactional flag
-	unnamed  bool // whether the request lacks the transactional id
+	ahead    time.Duration // by how much the timestamp is ahead of the clock
+	plain    bool          // whether the batch lacks the transactional flag
+	unnamed  bool          // whether the request lacks the transactional id
 }
 
 func (x *transactor) produce(change func(*batch)) string {
@@ -196,7 +208,7 @@ func (x *transactor) produce(change func(*batch)) string {
 	}
 	var builder batches.Builder
 	builder.Reset(batches.None, 0, !b.plain)
-	builder.Append(time.Now().UnixMilli(), nil, []byte("value"), nil)
+	builder.Append(time.Now().Add(b.ahead).UnixMilli(), nil, []byte("value"), nil)
 	q := kmsg.NewPtrProduceRequest()
 	q.Acks, q.TimeoutMillis = -1, 10_000
 	if !b.unnamed {
@@ -361,6 +373,10 @@ var transactionRequests = []struct {
 	{"add: an internal topic", nil, begun(func(x *transactor) string {
 		return x.add(func(q *kmsg.AddPartitionsToTxnRequest) { q.Topics[0].Topic = "__consumer_offsets" })
 	}), "TOPIC_AUTHORIZATION_FAILED", ""},
+	{"add: no partition, and a commit", beforeV2, begun(func(x *transactor) string {
+		x.add(func(q *kmsg.AddPartitionsToTxnRequest) { q.Topics = nil })
+		return x.end(true, nil)
+	}), "INVALID_TXN_STATE", "NONE"},
 	{"add as a broker: verify two partitions, of which one was added", asBroker, begun(func(x *transactor) string {
 		return x.produce(nil) + ", " + x.addAsBroker(true, 0, 1)
 	}), "NONE, NONE NONE TRANSACTION_ABORTABLE INVALID_PRODUCER_ID_MAPPING INVALID_PRODUCER_ID_MAPPING", ""},
@@ -407,6 +423,9 @@ var transactionRequests = []struct {
 		return x.end(true, func(q *kmsg.EndTxnRequest) { q.ProducerEpoch-- })
 	}), "INVALID_PRODUCER_EPOCH", ""},
 	{"end: commit without a transaction", nil, begun(func(x *transactor) string { return x.end(true, nil) }), "INVALID_TXN_STATE", ""},
+	{"end: commit after the only batch was refused", nil, begun(func(x *transactor) string {
+		return x.produce(func(b *batch) { b.ahead = 48 * time.Hour }) + " " + x.end(true, nil)
+	}), "INVALID_TIMESTAMP INVALID_TXN_STATE", "INVALID_TIMESTAMP NONE +1"},
 	{"end: abort without a transaction", nil, begun(func(x *transactor) string { return x.end(false, nil) }), "NONE +1", ""},
 	{"end: commit twice, then abort", nil, opened(func(x *transactor) string {
 		return strings.Join([]string{x.end(true, nil), x.end(true, nil), x.end(false, nil)}, " ")
@@ -441,6 +460,10 @@ var transactionRequests = []struct {
 		member, generation := x.joined(x.name, nil)
 		return x.commitOffset(func(q *kmsg.TxnOffsetCommitRequest) { q.MemberID, q.Generation = member, generation-1 })
 	}), "ILLEGAL_GENERATION", ""},
+	{"commit offsets: a share group", nil, begun(func(x *transactor) string {
+		x.joinShareGroup(x.name)
+		return x.commitOffset(nil)
+	}), "GROUP_ID_NOT_FOUND", ""},
 	{"commit offsets: an unknown topic", nil, begun(func(x *transactor) string {
 		return x.commitOffset(func(q *kmsg.TxnOffsetCommitRequest) { q.Topics[0].TopicID = [16]byte{1} })
 	}), "UNKNOWN_TOPIC_ID", ""},
@@ -468,6 +491,18 @@ var transactionRequests = []struct {
 		}))
 		return strings.Join(got, " ")
 	}), "NONE:-1 UNSTABLE_OFFSET_COMMIT:-1 NONE:5", ""},
+
+	{"fetch offsets: all stable ones, while the first offset is pending", nil, begun(func(x *transactor) string {
+		x.commitOffset(nil)
+		q := kmsg.NewPtrOffsetFetchRequest()
+		q.RequireStable, q.Groups = true, []kmsg.OffsetFetchRequestGroup{{Group: x.name, MemberEpoch: -1}}
+		for _, t := range ask[*kmsg.OffsetFetchResponse](x.rawClient, q).Groups[0].Topics {
+			for _, p := range t.Partitions {
+				return named(p.ErrorCode)
+			}
+		}
+		return "no offsets"
+	}), "UNSTABLE_OFFSET_COMMIT", "no offsets"},
 
 	{"marker: an open transaction", nil, opened(func(x *transactor) string { return fmt.Sprint(x.mark(nil), " ", x.latest(1)) }), "NONE 2", ""},
 	{"marker: an older epoch", nil, begun(func(x *transactor) string {
