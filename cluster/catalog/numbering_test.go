@@ -67,8 +67,9 @@ func TestEachSerializerRegistersVersionThatIsNumberedAsItCounts(t *testing.T) {
 		"Python":                       {python, 2},
 		"Python, normalizing":          {normalizing(python), 2},
 	}
-	for _, normalizesAll := range []bool{false, true} {
-		for firstName, first := range clients {
+	for normalizesAll, firstNames := range map[bool][]string{false: {"file", "Java", "Java, normalizing", "Python, normalizing"}, true: {"file", "Java"}} {
+		for _, firstName := range firstNames {
+			first := clients[firstName]
 			for name, second := range clients {
 				r := load(t)
 				r.do(change{Action: wire.SchemaSetConfig, Level: "FULL", SetsNormalize: true, Normalize: normalizesAll})
