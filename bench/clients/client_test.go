@@ -115,6 +115,8 @@ const (
 
 	usesTokens ability = "authenticate with a token"
 
+	triesNextAddress ability = "try its next address after the reset of a connection"
+
 	staticMembers  ability = "be a static member of a group"
 	reportsFencing ability = "report that a newer member with the same instance id has replaced it"
 	modernGroups   ability = "join a group of KIP-848"
@@ -163,6 +165,7 @@ var kinds = []kind{
 		cannot: map[ability]string{
 			modernGroups:       "it only supports the classic protocol",
 			staticMembers:      "it has no instance ids",
+			triesNextAddress:   "its Writer fails the call, unless it could not connect at all",
 			usesTokens:         "it does not implement OAUTHBEARER",
 			idempotent:         "it has no idempotent producer",
 			transacts:          "it has no transactional producer",

@@ -110,6 +110,8 @@ func (c *Client) explain(address string, err error) error {
 	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
 	socket, ofSocket := errors.AsType[*net.OpError](err)
 	switch {
+	case errors.Is(err, kerr.BrokerNotAvailable):
+		return wire.Errorf(wire.BrokerNotAvailable, "%s is not ready: it is starting, or its metadata is stale", where)
 	case refused:
 		return refusedLogin(where, wire.ErrorCode(refusal.Code))
 	case untrusted:

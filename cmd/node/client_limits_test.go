@@ -175,7 +175,7 @@ func TestAcceptorClosesConnectionAboveLimitOfHost(t *testing.T) {
 	_, address := startMux(t, func(m *mux) {
 		m.acceptor.limits = &portLimits{all: all}
 		m.acceptor.listener.log = slog.New(slog.NewTextHandler(log, nil))
-		m.kafka = func(c net.Conn, _ wire.Caller, _ *sasl.Server) bool {
+		m.kafka = func(c, _ net.Conn, _ wire.Caller, _ *sasl.Server) bool {
 			_, _ = c.Write([]byte{1})
 			_, _ = io.Copy(io.Discard, c) // until the client disconnects
 			_ = c.Close()

@@ -14,8 +14,8 @@ import (
 	"github.com/troupe-mq/troupe/wire/sasl"
 )
 
-// clientPatience is how long a starting broker lets new connections of clients wait. After that, the broker accepts them and
-// returns the reason why it is not ready.
+// clientPatience is how long a starting broker lets new connections of clients wait. After that, the broker accepts and
+// refuses them. Native clients get the reason why it is not ready.
 const clientPatience = 2 * time.Second
 
 // clientPort is a bound listener for clients.
@@ -110,17 +110,17 @@ func (n *Node) admitClient(c net.Conn) (release func() bool, ok bool) {
 }
 
 // serveKafka serves a Kafka client, unless admitClient refuses it. It reports whether the client broke the protocol.
-func (n *Node) serveKafka(c net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
+func (n *Node) serveKafka(c, socket net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
 	if release, ok := n.admitClient(c); ok {
 		defer release()
 		return n.kafka.ServeConn(c, caller, logins)
 	}
-	kafka.RejectNotReady(c)
+	kafka.RejectNotReady(c, socket)
 	return false
 }
 
 // serveNative is like serveKafka, but for clients with Troupe's own protocol.
-func (n *Node) serveNative(c net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
+func (n *Node) serveNative(c, _ net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool) {
 	if release, ok := n.admitClient(c); ok {
 		defer release()
 		return n.native.ServeConn(c, caller, logins)

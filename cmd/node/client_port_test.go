@@ -6,12 +6,13 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	mirrorsource "github.com/troupe-mq/troupe/cluster/source"
 	"github.com/troupe-mq/troupe/cmd/config"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -61,7 +62,17 @@ func TestStartingBrokerReturnsErrorToClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer foreign.Close()
-	if err := foreign.Ping(t.Context()); !errors.Is(err, kerr.BrokerNotAvailable) {
-		t.Errorf("error of a Kafka client = %v, want %v", err, kerr.BrokerNotAvailable)
+	if err := foreign.Ping(t.Context()); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("error of a Kafka client = %v, want a reset of the connection", err)
+	}
+
+	mirror, err := mirrorsource.Open([]string{l.Addr().String()}, wire.MirrorLogin{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mirror.Close()
+	_, err = mirror.Survey(t.Context(), func(string) bool { return true }, false)
+	if !errors.Is(err, wire.BrokerNotAvailable) || !strings.Contains(err.Error(), "is starting") {
+		t.Errorf("error of a mirror = %v, want that the source is starting", err)
 	}
 }

@@ -93,9 +93,9 @@ func serveTLS(t *testing.T, l config.Listener, log *slog.Logger) (tune func(*mux
 	return func(m *mux) {
 		m.listener, m.certificates, m.log = l, source, log
 		greet := m.kafka
-		m.kafka = func(c net.Conn, caller wire.Caller, _ *sasl.Server) bool {
+		m.kafka = func(c, _ net.Conn, caller wire.Caller, _ *sasl.Server) bool {
 			seen <- caller
-			return greet(c, caller, nil)
+			return greet(c, c, caller, nil)
 		}
 	}, seen
 }

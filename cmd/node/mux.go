@@ -33,8 +33,8 @@ type mux struct {
 }
 
 // serveClient serves the connection of a client to its end, and reports whether the client broke the protocol. If the client must
-// authenticate, the sasl.Server is not nil.
-type serveClient func(net.Conn, wire.Caller, *sasl.Server) (misused bool)
+// authenticate, the sasl.Server is not nil. The socket is the connection as it was accepted, below TLS.
+type serveClient func(c, socket net.Conn, caller wire.Caller, logins *sasl.Server) (misused bool)
 
 // These constants limit the time until the first four bytes of the Kafka or native protocol have arrived:
 //
@@ -90,7 +90,7 @@ func (m *mux) route(socket net.Conn) {
 	if logins == nil {
 		settle()
 	}
-	if serve(c, wire.Caller{Principal: user, Host: host, Listener: m.listener.Name, Encrypted: m.listener.TLS != nil}, logins) {
+	if serve(c, socket, wire.Caller{Principal: user, Host: host, Listener: m.listener.Name, Encrypted: m.listener.TLS != nil}, logins) {
 		m.offenders.add(from, time.Now()) //nolint:forbidigo // violations expire in real time
 	}
 }

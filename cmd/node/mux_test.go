@@ -21,7 +21,7 @@ func startMux(t *testing.T, tune func(*mux)) (*mux, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	greet := func(c net.Conn, _ wire.Caller, _ *sasl.Server) bool {
+	greet := func(c, _ net.Conn, _ wire.Caller, _ *sasl.Server) bool {
 		var first [4]byte
 		_, _ = io.ReadFull(c, first[:])
 		_, _ = c.Write([]byte{1})

@@ -43,7 +43,7 @@ func TestBrokerWithStaleMetadataSendsClientsAwayUntilItHasCaughtUp(t *testing.T)
 			t.Fatalf("end of the connection of a Kafka client = %v, want that the broker closes it", err)
 		}
 		if _, code := greetAsKafkaClient(c, stale); code != wire.BrokerNotAvailable {
-			t.Errorf("answer to a new Kafka client = %v, want BROKER_NOT_AVAILABLE", code)
+			t.Errorf("answer to a new mirror = %v, want BROKER_NOT_AVAILABLE", code)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
@@ -59,7 +59,8 @@ func TestBrokerWithStaleMetadataSendsClientsAwayUntilItHasCaughtUp(t *testing.T)
 	})
 }
 
-// greetAsKafkaClient sends ApiVersions, and returns the error code of the answer. The connection has a deadline in 15 seconds.
+// greetAsKafkaClient sends ApiVersions as a mirror, which alone gets an answer from a broker that is not ready. It returns
+// the error code of the answer. The connection has a deadline in 15 seconds.
 func greetAsKafkaClient(c *virtual.Cluster, b *virtual.Broker) (conn net.Conn, code wire.ErrorCode) {
 	c.T.Helper()
 	var head [10]byte // size, correlation id, error code
@@ -69,7 +70,8 @@ func greetAsKafkaClient(c *virtual.Cluster, b *virtual.Broker) (conn net.Conn, c
 		}
 		c.CloseAtEnd(conn)
 		deadlineErr := conn.SetDeadline(time.Now().Add(15 * time.Second))
-		_, writeErr := conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))
+		formatter := kmsg.NewRequestFormatter(kmsg.FormatterClientID(wire.MirrorClientID))
+		_, writeErr := conn.Write(formatter.AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))
 		_, readErr := io.ReadFull(conn, head[:])
 		return errors.Join(deadlineErr, writeErr, readErr)
 	})

@@ -13,35 +13,53 @@ import (
 
 // The limits of RejectNotReady: the size of a request, and the time to read and answer it.
 const (
-	maxFirstRequestBytes = 64 << 10
+	maxFirstRequestBytes = 4 << 10
 	firstRequestTimeout  = 5 * time.Second
 )
 
-// RejectNotReady answers an ApiVersions request with BrokerNotAvailable, and closes the connection. The client logs the error and retries.
-// Kafka's clients begin each connection with ApiVersions. If the first request is another one, RejectNotReady closes the connection without
-// an answer. A broker calls RejectNotReady while it starts.
-func RejectNotReady(c net.Conn) {
-	defer func() { _ = c.Close() }()
+// RejectNotReady ends the connection c of a client while the broker starts, or has stale metadata. The argument "socket" is
+// the connection below the TLS of c, or c itself.
+//
+// It resets the socket, which client libraries treat most like a closed port: they retry, and turn to their other addresses. After an error
+// code, kafkajs gives up. After an orderly close, kafkajs stays with this address, and franz-go blames TLS. Only a mirror gets the answer
+// BrokerNotAvailable, so that it can name the cause.
+func RejectNotReady(c, socket net.Conn) {
+	if answer := answerForMirror(c); answer != nil {
+		_, _ = c.Write(answer) // the mirror retries in any case
+		_ = c.Close()
+		return
+	}
+	if tcp, ok := socket.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // makes Close send a reset
+	}
+	_ = socket.Close()
+}
+
+// answerForMirror reads the first request. It returns nil, unless that is the ApiVersions request of a mirror.
+func answerForMirror(c net.Conn) []byte {
 	if err := c.SetDeadline(time.Now().Add(firstRequestTimeout)); err != nil { //nolint:forbidigo // a socket deadline needs the real time
-		return
+		return nil
 	}
-	var head [12]byte // size, key, version, correlation id
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return
+	var size [4]byte
+	if _, err := io.ReadFull(c, size[:]); err != nil || binary.BigEndian.Uint32(size[:]) > maxFirstRequestBytes {
+		return nil
 	}
-	rest := int64(binary.BigEndian.Uint32(head[:])) - int64(len(head)-4)
-	if key := int16(binary.BigEndian.Uint16(head[4:])); key != int16(kmsg.ApiVersions) || rest < 0 || rest > maxFirstRequestBytes {
-		return
+	request := make([]byte, binary.BigEndian.Uint32(size[:]))
+	if _, err := io.ReadFull(c, request); err != nil {
+		return nil
 	}
-	if _, err := io.CopyN(io.Discard, c, rest); err != nil { // with unread bytes, Close could reset the connection before the client reads the answer
-		return
+	d := decoder{rest: request}
+	key, version, correlation := d.int16(), d.int16(), d.int32()
+	clientID, _ := d.nullable(d.stringLength())
+	if d.bad || key != int16(kmsg.ApiVersions) || string(clientID) != wire.MirrorClientID {
+		return nil
 	}
 	answer := kmsg.NewPtrApiVersionsResponse()
 	answer.ErrorCode = int16(wire.BrokerNotAvailable)
-	if version := int16(binary.BigEndian.Uint16(head[6:])); version >= 0 && version <= answer.MaxVersion() {
+	if version >= 0 && version <= answer.MaxVersion() {
 		answer.Version = version
 	}
-	frame := answer.AppendTo(append(make([]byte, 4, 64), head[8:]...))
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
-	_, _ = c.Write(frame) // the client retries in any case
+	frame := answer.AppendTo(beginAnswer(nil, correlation, false))
+	endAnswer(frame, 0, 0)
+	return frame
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-func TestRejectNotReadyReturnsBrokerNotAvailable(t *testing.T) {
+func TestRejectNotReadyReturnsBrokerNotAvailableToMirror(t *testing.T) {
 	for _, version := range []int16{0, 3, 4} {
 		client, server := net.Pipe()
-		go RejectNotReady(server)
+		go RejectNotReady(server, server)
 		request := kmsg.NewPtrApiVersionsRequest()
 		request.Version, request.ClientSoftwareName, request.ClientSoftwareVersion = version, "test", "1"
-		if _, err := client.Write(kmsg.NewRequestFormatter().AppendRequest(nil, request, 7)); err != nil {
+		if _, err := client.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(wire.MirrorClientID)).AppendRequest(nil, request, 7)); err != nil {
 			t.Fatal(err)
 		}
 		frame, err := io.ReadAll(client)
@@ -32,14 +32,15 @@ func TestRejectNotReadyReturnsBrokerNotAvailable(t *testing.T) {
 	}
 }
 
-func TestRejectNotReadyAnswersOnlyValidApiVersionsRequests(t *testing.T) {
+func TestRejectNotReadyAnswersNoOtherRequest(t *testing.T) {
 	for name, bytes := range map[string]string{
-		"Metadata request":          "\x00\x00\x00\x08\x00\x03\x00\x00\x00\x00\x00\x07",
-		"request that is too long":  "\x7f\xff\xff\xff\x00\x12\x00\x00\x00\x00\x00\x07",
-		"request that is too short": "\x00\x00\x00\x01\x00\x12\x00\x00\x00\x00\x00\x07",
+		"Metadata of a mirror":          "\x00\x00\x00\x17\x00\x03\x00\x00\x00\x00\x00\x07\x00\x0d" + wire.MirrorClientID,
+		"ApiVersions of another client": "\x00\x00\x00\x11\x00\x12\x00\x00\x00\x00\x00\x07\x00\x07kafkajs",
+		"request that is too long":      "\x7f\xff\xff\xff",
+		"request that is too short":     "\x00\x00\x00\x01\x00",
 	} {
 		client, server := net.Pipe()
-		go RejectNotReady(server)
+		go RejectNotReady(server, server)
 		if _, err := client.Write([]byte(bytes)); err != nil {
 			t.Fatal(err)
 		}
