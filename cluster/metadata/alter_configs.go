@@ -19,7 +19,7 @@ type AlterConfigs struct {
 
 // Decide implements Command.
 func (c AlterConfigs) Decide(img *Image, env Env) Decision {
-	a := alteration{img: img, static: env.Static, elr: make(map[TopicNumber]bool)}
+	a := alteration{img: img, static: env.Static, nextTopics: make(map[TopicNumber][]Setting), nextCluster: img.clusterConfigs}
 	asked := make(map[wire.ConfigResource]int, len(c.Changes))
 	for _, res := range c.Changes {
 		asked[res.Resource]++
@@ -43,7 +43,7 @@ func (c AlterConfigs) Decide(img *Image, env Env) Decision {
 	if c.ValidateOnly {
 		return Decision{Reply: reply}
 	}
-	return Decision{Records: append(records, partitionsChanged(a.clearELRs())...), Reply: reply}
+	return Decision{Records: append(records, a.followMinISR()...), Reply: reply}
 }
 
 func describe(res wire.ConfigResource) string {
@@ -64,8 +64,10 @@ func describe(res wire.ConfigResource) string {
 type alteration struct {
 	img                *Image
 	static             map[string]string
-	elr                map[TopicNumber]bool // topics whose min.insync.replicas changes, so that their ELRs must be emptied
-	addedGroupSettings int                  // number of settings that the request adds to groups
+	nextTopics         map[TopicNumber][]Setting // settings after the command, of the topics that it changes
+	nextCluster        []Setting                 // settings of all brokers after the command
+	changesMinISR      bool                      // the command sets, changes or removes min.insync.replicas of a resource
+	addedGroupSettings int                       // number of settings that the request adds to groups
 }
 
 // resource is what an alteration changes: a topic, a group, a broker, or the default of all brokers.
@@ -117,7 +119,7 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 	}
 	if m.Replace {
 		for _, s := range res.settings {
-			if !named[s.Key] && s.Key != settings.KeyBalanceMode { // a tool that does not know this key must not turn repairs off
+			if !named[s.Key] && !a.outlastsReplace(m.Resource, s) {
 				unset = append(unset, s.Key)
 			}
 		}
@@ -131,18 +133,50 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 			return nil, err
 		}
 	}
+	if res.topic != nil {
+		set, unset = keepNeeded(a.img.neededSettings(res.topic), set, unset)
+		next = changedSettings(res.settings, set, unset)
+	}
 	if slices.Equal(next, res.settings) {
 		return nil, nil
 	}
 	if m.Resource.Type == wire.ConfigGroup {
 		return groupRecord(m.Resource.Name, set, unset), nil
 	}
-	before, _ := setting(res.settings, "min.insync.replicas")
-	after, _ := setting(next, "min.insync.replicas")
-	if before != after {
-		a.minISRChanges(res.topic)
+	before, _ := setting(res.settings, settings.KeyMinISR)
+	after, _ := setting(next, settings.KeyMinISR)
+	a.changesMinISR = a.changesMinISR || before != after
+	switch {
+	case res.topic != nil:
+		a.nextTopics[res.topic.number] = next
+	case m.Resource.Name == "":
+		a.nextCluster = next
 	}
 	return &ConfigChanged{Resource: m.Resource, Set: set, Unset: unset}, nil
+}
+
+// outlastsReplace reports whether a setting stays although a request with Replace does not name it. These are the settings that
+// FoundCluster writes, and of which a tool knows nothing: balance.mode, and the values from the configuration of the brokers.
+func (a *alteration) outlastsReplace(res wire.ConfigResource, s Setting) bool {
+	if res != (wire.ConfigResource{Type: wire.ConfigBroker}) {
+		return false
+	}
+	key, known := settings.LookupBrokerKey(s.Key)
+	return s.Key == settings.KeyBalanceMode || known && key.ClusterOnly && a.static[s.Key] == s.Value
+}
+
+// keepNeeded returns a change in which the removal of a needed setting brings back the needed value.
+//
+// Kafka: removes the setting. Without cleanup.policy=compact, retention then deletes the offsets of groups.
+func keepNeeded(needed, set []Setting, unset []string) (nextSet []Setting, nextUnset []string) {
+	for _, key := range unset {
+		if value, isNeeded := setting(needed, key); isNeeded {
+			set = changedSettings(set, []Setting{{key, value}}, nil)
+		} else {
+			nextUnset = append(nextUnset, key)
+		}
+	}
+	return set, nextUnset
 }
 
 // find returns the resource that a request names.
@@ -281,36 +315,39 @@ func (a *alteration) changedList(res resource, key *settings.Key, change wire.Co
 	return strings.Join(items, ",")
 }
 
-// minISRChanges fills a.elr after a change of min.insync.replicas, either of the topic t or, if t is nil, of all brokers. A
-// change for all brokers affects every topic that does not set its own value.
-func (a *alteration) minISRChanges(t *topic) {
-	if t != nil {
-		a.elr[t.number] = true
-		return
+// followMinISR returns the records that a change of min.insync.replicas needs besides the settings themselves.
+func (a *alteration) followMinISR() []Record {
+	if !a.changesMinISR {
+		return nil
 	}
+	defaults := defaultsFrom(sources{cluster: a.nextCluster})
+	var changes []PartitionChange
+	var rising []TopicNumber
 	for t := range a.img.topics.all() {
-		if _, own := setting(t.configs, "min.insync.replicas"); !own {
-			a.elr[t.number] = true
+		next := *t
+		if configs, changed := a.nextTopics[t.number]; changed {
+			next.configs = configs
+		}
+		if defaults.with(&next).MinISR != a.img.minISR(t) {
+			changes = append(changes, t.clearELRs()...)
+		}
+		if a.img.hasMinISRDefaults() && t.risesUnnoticed(next.configs, a.nextCluster) {
+			rising = append(rising, t.number)
 		}
 	}
+	return append(partitionsChanged(changes), minISRRaised(rising)...)
 }
 
-// clearELRs empties the ELRs of the topics whose min.insync.replicas changes. The old minimum decided which replicas are
+// clearELRs empties the ELRs of a topic whose min.insync.replicas changes. The old minimum decided which replicas are
 // in these ELRs (KIP-966). A partition without a leader keeps its ELR, because perhaps no other replica can lead. The replicas
 // in such an ELR stay complete, since nothing is committed without a leader.
 //
 // Kafka: also clears the ELR of a partition without a leader, which then needs an unclean election.
-func (a *alteration) clearELRs() []PartitionChange {
-	var changes []PartitionChange
-	for t := range a.img.topics.all() {
-		if !a.elr[t.number] {
-			continue
-		}
-		for p := range t.all {
-			if p.leader != noLeader && (p.elr != 0 || p.lastKnownELR != 0) {
-				p.elr, p.lastKnownELR = 0, 0
-				changes = append(changes, p.change())
-			}
+func (t *topic) clearELRs() (changes []PartitionChange) {
+	for p := range t.all {
+		if p.leader != noLeader && (p.elr != 0 || p.lastKnownELR != 0) {
+			p.elr, p.lastKnownELR = 0, 0
+			changes = append(changes, p.change())
 		}
 	}
 	return changes

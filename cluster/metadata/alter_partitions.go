@@ -50,7 +50,7 @@ func (c AlterPartitions) Decide(img *Image, env Env) Decision {
 			changes = append(changes, *change)
 		}
 	}
-	return Decision{Records: partitionsChanged(changes), Reply: reply}
+	return Decision{Records: img.replicasChanged(changes), Reply: reply}
 }
 
 // decide decides on one proposal. If the proposal names the present epochs, the partition gets a new partition epoch, even

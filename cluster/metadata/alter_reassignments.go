@@ -42,7 +42,7 @@ func (c AlterReassignments) Decide(img *Image, env Env) Decision {
 		}
 		reply[i] = wire.PartitionOutcome{Topic: m.Topic, Partition: m.Partition, Err: err}
 	}
-	return Decision{Records: append(partitionsChanged(changes), taken.records(img, env.Now)...), Reply: reply}
+	return Decision{Records: append(img.replicasChanged(changes), taken.records(img, env.Now)...), Reply: reply}
 }
 
 // partitionByName returns a partition by the name of its topic.
@@ -81,7 +81,7 @@ func (c AlterReassignments) decide(img *Image, env Env, t *topic, p *partition, 
 	if err := img.validateTarget(t, p, target); err != nil {
 		return nil, err
 	}
-	original := len(p.replicas) - p.adding.size()
+	original := p.settled()
 	if c.SameFactor && len(target) != original {
 		return nil, wire.Errorf(wire.InvalidReplicationFactor,
 			"%s-%d has %d replicas, and the target has %d: the request does not allow another replication factor",

@@ -24,6 +24,7 @@ func everyCommand() []struct {
 	id := wire.TopicID{1, 15: 2}
 	restored := someSaved().Topics
 	restored[0].Owned, restored[0].Replaced = true, []mirror.Replacement{{At: time.UnixMilli(5), From: 20}}
+	restored[0].TwoInSync = true
 	tp := []wire.TopicPartition{{Topic: id, Partition: 7}}
 	err := wire.Errorf(wire.PolicyViolation, "because")
 	errs := []error{nil, wire.NotController, err}

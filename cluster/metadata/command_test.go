@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -44,5 +45,15 @@ func TestProducerIDsAreAllocatedOnce(t *testing.T) {
 	}
 	if got := c.do(AllocateProducerIDs{Broker: 9}).(AllocatedProducerIDs); wire.Code(got.Err) != wire.BrokerIDNotRegistered {
 		t.Errorf("producer ids for an unknown broker = %+v, want BROKER_ID_NOT_REGISTERED", got)
+	}
+}
+
+func TestReplacementOfClusterSettingsKeepsThoseFromTheFile(t *testing.T) {
+	c := &cluster{t: t, img: NewImage(), env: Env{Static: map[string]string{"min.insync.replicas": "3"}}}
+	c.do(FoundCluster{ClusterID: "c"})
+	want := c.img.clusterConfigs
+	c.mustSet(allBrokers, "unclean.leader.election.enable", "true")
+	if err := c.alter(allBrokers, true); err != nil || !slices.Equal(c.img.clusterConfigs, want) {
+		t.Errorf("settings after a replacement by none = %v, %v; want %v", c.img.clusterConfigs, err, want)
 	}
 }

@@ -16,5 +16,5 @@ func (CompleteReassignments) Decide(img *Image, env Env) Decision {
 			changes = append(changes, r.next(&p))
 		}
 	}
-	return Decision{Records: partitionsChanged(changes)}
+	return Decision{Records: img.replicasChanged(changes)}
 }

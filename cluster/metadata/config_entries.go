@@ -91,11 +91,22 @@ func topicEntries(t *topic, src sources) []wire.ConfigEntry {
 		switch e := src.entry(k, t.configs, false); {
 		case k.Name == settings.KeyDurability:
 			entries = append(entries, durabilityEntry(e, t))
+		case k.Name == settings.KeyMinISR:
+			entries = append(entries, minISREntry(e, t))
 		case !k.Unset || e.Value != nil:
 			entries = append(entries, e)
 		}
 	}
 	return entries
+}
+
+// minISREntry returns the entry with the topic's default in place of the key's, which is the last synonym.
+func minISREntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
+	if t.minISR == MinISRTwo {
+		e.Synonyms[len(e.Synonyms)-1].Value = new("2")
+		e.Value = e.Synonyms[0].Value
+	}
+	return e
 }
 
 // durabilityEntry returns the entry with the durability that the topic was created with. The default may have changed since.

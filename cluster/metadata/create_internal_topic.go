@@ -98,25 +98,41 @@ func (d *creation) createInternal(name string, id wire.TopicID) (*TopicCreated, 
 	}
 	// Kafka: creates the topic only once there are as many brokers as replicas. Troupe creates the topic with fewer replicas
 	// and adds more as the cluster grows. So groups and transactions work with a single broker, too.
-	factor := min(brokerNumber(keys.factor, src), int64(max(1, img.usableBrokers())))
+	factor := img.factorUpTo(int(brokerNumber(keys.factor, src)))
 	assignment, err := d.assignReplicas(wire.NewTopic{Partitions: int32(partitions), ReplicationFactor: int16(factor)})
 	if err != nil {
 		return nil, err
 	}
 	configs := changedSettings([]Setting{
-		{"cleanup.policy", "compact"},
 		{"compression.type", "producer"},
 		{"segment.bytes", strconv.FormatInt(max(minSegmentBytes, brokerNumber(keys.segmentBytes, src)), 10)},
-	}, append(keys.minISRSetting(len(assignment[0]), src), keys.configs...), nil)
-	return d.topic(name, id, configs, assignment), nil
+	}, keys.needed(), nil)
+	minISR := img.postponed(defaultFor(factor), factor)
+	if minISR != MinISRPending { // otherwise GrowInternalTopics adds the setting later
+		configs = changedSettings(configs, keys.minISRSetting(factor, src), nil)
+	}
+	return d.topic(name, id, configs, assignment, minISR), nil
+}
+
+// needed returns the settings without which the internal topic could lose records, sorted by key.
+func (k internalKeys) needed() []Setting {
+	return changedSettings([]Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}}, k.configs, nil)
+}
+
+// neededSettings returns the needed settings of a topic, or none if the topic belongs to clients.
+func (img *Image) neededSettings(t *topic) []Setting {
+	if !wire.IsInternalTopic(t.name) && !img.ownsSchemas(t) {
+		return nil
+	}
+	return internalTopicKeys[t.name].needed()
 }
 
 // minISRSetting returns min.insync.replicas for an internal topic, if a broker key configures it. The setting is always
 // below the number of replicas, so that the topic accepts records while one broker is down. With fewer than three replicas,
 // minISRSetting returns no setting, so the topic has the default of all topics.
 func (k internalKeys) minISRSetting(replicas int, src sources) []Setting {
-	if k.minISR == "" || replicas < 3 {
+	if k.minISR == "" || replicas < replicasForTwo {
 		return nil
 	}
-	return []Setting{{"min.insync.replicas", strconv.FormatInt(min(brokerNumber(k.minISR, src), int64(replicas-1)), 10)}}
+	return []Setting{{settings.KeyMinISR, strconv.FormatInt(min(brokerNumber(k.minISR, src), int64(replicas-1)), 10)}}
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -146,5 +147,25 @@ func TestTransactionsTopicGrowsToConfiguredReplicationFactor(t *testing.T) {
 	config, _ := EffectiveTopicConfig(c.img, wire.TransactionsTopic)
 	if p := c.partition(topic.ID, 0); len(p.Replicas) != 4 || config.MinISR != 3 {
 		t.Errorf("transactions topic has %d replicas and min.insync.replicas %d, want 4 and 3", len(p.Replicas), config.MinISR)
+	}
+}
+
+func TestRemovalOfNeededSettingOfInternalTopicBringsItBack(t *testing.T) {
+	for _, name := range internalTopics {
+		c := newCluster(t, 3)
+		id := c.internal(name)
+		c.mustSet(allBrokers, "unclean.leader.election.enable", "true")
+		want, res := c.configOn(nil, id), wire.ConfigResource{Type: wire.ConfigTopic, Name: name}
+		c.mustSet(res, "cleanup.policy", "compact,delete")
+		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Changes: []wire.ConfigChange{unset("cleanup.policy")}}}})
+		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Replace: true}}})
+		got := c.configOn(nil, id)
+		if got.SegmentBytes == want.SegmentBytes {
+			t.Errorf("segment.bytes of %s after its removal = %d, want the default", name, got.SegmentBytes)
+		}
+		got.SegmentBytes = want.SegmentBytes
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("configuration of %s after the removal of all settings = %+v, want %+v", name, got, want)
+		}
 	}
 }

@@ -62,7 +62,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 			reply[i].Err = err
 			continue
 		}
-		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated},
+		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated, minISR: rec.MinISR},
 			len(rec.Partitions), len(rec.Partitions[0].Replicas))
 		d.records = append(d.records, rec)
 		if len(t.Assignment) > 0 && !wire.IsInternalTopic(t.Name) {
@@ -132,13 +132,25 @@ func (d *creation) create(t wire.NewTopic, id wire.TopicID) (*TopicCreated, erro
 	} else if assignment, err = d.assignReplicas(t); err != nil {
 		return nil, err
 	}
-	return d.topic(t.Name, id, configs, assignment), nil
+	return d.topic(t.Name, id, configs, assignment, d.minISRDefault(t, len(assignment[0]))), nil
+}
+
+// minISRDefault returns the default of a requested topic. If a client or an operator has chosen the number of replicas, the
+// default does not depend on the brokers that are usable at the moment.
+func (d *creation) minISRDefault(t wire.NewTopic, replicas int) MinISRDefault {
+	chosen := len(t.Assignment) > 0 || t.ReplicationFactor != -1 || brokerNumber(settings.KeyDefaultReplicationFactor, d.sources()) != -1
+	if chosen {
+		return defaultFor(replicas)
+	}
+	return d.img.postponed(defaultFor(replicas), replicas)
 }
 
 // topic returns the record of a new topic. The name and the configs must be valid, and the configs sorted by key. If id is
 // zero or in use, the topic gets another id.
-func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID) *TopicCreated {
-	configs = d.img.withMinISR(configs, len(assignment[0]))
+func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID, minISR MinISRDefault) *TopicCreated {
+	if minISR != MinISROne && !d.img.hasMinISRDefaults() {
+		configs, minISR = d.img.withOwnMinISR(configs), MinISROne
+	}
 	if id.IsZero() || d.img.topicByID(id) != nil {
 		id = d.env.NewTopicID()
 	}
@@ -149,6 +161,7 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 		Replicated: topicValue(settings.KeyDurability, configs, d.sources()).value == "replicated",
 		Configs:    configs,
 		Partitions: d.img.newPartitions(d.next, 0, assignment),
+		MinISR:     minISR,
 	}
 	d.next++
 	d.room -= len(assignment)
@@ -161,18 +174,13 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 	return rec
 }
 
-// withMinISR adds min.insync.replicas=2 to a new topic with three replicas or more, if neither the request nor the
-// cluster sets it. See cluster/decisions/0006-two-in-sync-by-default.md.
-//
-// Kafka: the default is 1. Then the leader can acknowledge records that no other replica has.
-func (img *Image) withMinISR(configs []Setting, replicas int) []Setting {
-	const key = "min.insync.replicas"
-	_, own := setting(configs, key)
-	_, clusters := setting(img.clusterConfigs, key)
-	if own || clusters || replicas < 3 {
+// withOwnMinISR adds min.insync.replicas=2 to the settings of a topic, unless they or those of the cluster have the key. The
+// setting stands in for MinISRTwo before versionMinISRDefaults.
+func (img *Image) withOwnMinISR(configs []Setting) []Setting {
+	if setsMinISR(configs, img.clusterConfigs) {
 		return configs
 	}
-	return changedSettings(configs, []Setting{{key, "2"}}, nil)
+	return changedSettings(configs, []Setting{{settings.KeyMinISR, "2"}}, nil)
 }
 
 func (d *creation) validateName(name string) error {
@@ -232,7 +240,17 @@ func (img *Image) defaultReplicationFactor(src sources) int {
 	if factor := int(brokerNumber(settings.KeyDefaultReplicationFactor, src)); factor != -1 {
 		return factor
 	}
-	return max(1, min(3, img.usableBrokers()))
+	return img.factorUpTo(3)
+}
+
+// factorUpTo returns the wanted replication factor, or a lower one if the cluster has too few brokers.
+func (img *Image) factorUpTo(wanted int) int {
+	factor := max(1, min(wanted, img.Hosts()))
+	if !img.hasMinISRDefaults() && img.usableBrokers() < 2 {
+		// With more replicas, the topic would get min.insync.replicas=2 at once, and accept no records.
+		return min(factor, replicasForTwo-1)
+	}
+	return factor
 }
 
 func tooManyPartitions(n int) error {

@@ -32,7 +32,11 @@ func (c FinishUpgrade) Decide(img *Image, _ Env) Decision {
 	if c.DryRun || common == level {
 		return Decision{Reply: progress}
 	}
-	return Decision{Records: []Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: common}}, Reply: progress}
+	records := []Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: common}}
+	if level < versionMinISRDefaults && common >= versionMinISRDefaults {
+		records = append(records, img.firstMinISRDefaults()...)
+	}
+	return Decision{Records: records, Reply: progress}
 }
 
 // metadataVersion returns the highest metadata version that the broker supports.

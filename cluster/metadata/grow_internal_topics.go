@@ -10,7 +10,7 @@ import (
 )
 
 // GrowInternalTopics adds replicas to internal topics that were created when the cluster had too few brokers for their
-// replication factor. Once all partitions of a topic have three replicas, the command sets min.insync.replicas, as for a topic
+// replication factor. Once all partitions of a topic have three replicas, the topic gets the min.insync.replicas of one
 // that is created with three replicas. The controller sends this command regularly. The reply is the number of
 // partitions that the command reassigns.
 type GrowInternalTopics struct {
@@ -62,7 +62,7 @@ func (c GrowInternalTopics) Decide(img *Image, env Env) Decision {
 	if len(changes) == 0 {
 		return Decision{Records: img.secureInternalTopics(env), Reply: 0}
 	}
-	return Decision{Records: partitionsChanged(changes), Reply: len(changes)}
+	return Decision{Records: img.replicasChanged(changes), Reply: len(changes)}
 }
 
 // growingTopics returns the names of the internal topics, and of _schemas while the built-in registry owns it.
@@ -94,28 +94,36 @@ func (img *Image) abandonGoneTargets(r *rules, p *partition, factor int) bool {
 	return true
 }
 
-// secureInternalTopics sets min.insync.replicas for the internal topics that have three replicas now, unless the topic or
-// the cluster has a value already.
+// secureInternalTopics raises min.insync.replicas of the internal topics that have three replicas now, unless the topic or
+// the cluster has a value already. A topic gets a setting only where its default cannot give it the value.
 func (img *Image) secureInternalTopics(env Env) []Record {
 	src := img.sources(env.Static)
 	alter := AlterConfigs{}
+	var rising []TopicNumber
 	for _, name := range img.growingTopics() {
 		t := img.topicByName(name)
-		if t == nil || slices.Equal(img.withMinISR(t.configs, 3), t.configs) {
+		if t == nil || setsMinISR(t.configs, img.clusterConfigs) {
 			continue
 		}
 		whole, replicas := true, settings.MaxReplicas
 		for p := range t.all {
 			replicas = min(replicas, len(p.replicas))
-			whole = whole && len(p.replicas) >= 3 && p.adding|p.removing == 0 && p.isr.size() >= 2
+			whole = whole && len(p.replicas) >= replicasForTwo && p.adding|p.removing == 0 && p.isr.size() >= 2
 		}
-		if whole {
-			set := img.withMinISR(internalTopicKeys[name].minISRSetting(replicas, src), replicas)[0]
+		own := internalTopicKeys[name].minISRSetting(replicas, src)
+		if !img.hasMinISRDefaults() {
+			own = img.withOwnMinISR(own)
+		}
+		switch {
+		case !whole:
+		case len(own) > 0:
 			alter.Changes = append(alter.Changes, wire.AlterConfigs{
 				Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: name},
-				Changes:  []wire.ConfigChange{{Name: set.Key, Value: &set.Value}},
+				Changes:  []wire.ConfigChange{{Name: own[0].Key, Value: &own[0].Value}},
 			})
+		case t.minISR != MinISRTwo: // the topic has grown before the upgrade was finished
+			rising = append(rising, t.number)
 		}
 	}
-	return alter.Decide(img, env).Records
+	return append(alter.Decide(img, env).Records, minISRRaised(rising)...)
 }

@@ -15,7 +15,7 @@ func (img *Image) MinISR(id wire.TopicID, number int32) int {
 // requiredISR returns the size of the smallest ISR that can commit, given min.insync.replicas. Replicas that a reassignment
 // is adding do not count. Otherwise a partition with one replica would accept no records while it gets a second one.
 func (p *partition) requiredISR(minISR int) int {
-	return min(minISR, len(p.replicas)-p.adding.size())
+	return min(minISR, p.settled())
 }
 
 // minISR returns min.insync.replicas of a topic. The value comes from the metadata log alone, since all brokers must agree on

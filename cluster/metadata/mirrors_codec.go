@@ -78,10 +78,11 @@ func (f *codec) mirroredTopic(t *mirror.Topic) {
 	})
 }
 
-// mirrorFields writes or reads the end of a topic in a snapshot. Only a topic that is or was mirrored has it.
-func (t *topic) mirrorFields(f *codec) {
+// mirrorFields writes or reads a topic's state as a mirrored topic in a snapshot. It writes nothing for other topics, unless
+// further fields follow.
+func (t *topic) mirrorFields(f *codec, followed bool) {
 	mirrored := t.mirror != nil
-	if f.includes(mirrored) {
+	if f.includes(mirrored || followed) {
 		f.bool(&mirrored)
 	}
 	if !mirrored {

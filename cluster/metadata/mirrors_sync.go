@@ -153,11 +153,13 @@ func (s *mirrorSync) create(source *SourceTopic) error {
 	if err := s.creation.validateName(source.Name); err != nil {
 		return err
 	}
-	assignment, err := s.creation.assignReplicas(wire.NewTopic{Partitions: int32(len(source.Partitions)), ReplicationFactor: -1})
+	request := wire.NewTopic{Partitions: int32(len(source.Partitions)), ReplicationFactor: -1}
+	assignment, err := s.creation.assignReplicas(request)
 	if err != nil {
 		return err
 	}
-	created := s.creation.topic(source.Name, mirror.CopyID(source.ID, s.img.WasDeleted), s.settings(nil, source), assignment)
+	minISR := s.creation.minISRDefault(request, len(assignment[0]))
+	created := s.creation.topic(source.Name, mirror.CopyID(source.ID, s.img.WasDeleted), s.settings(nil, source), assignment, minISR)
 	s.records = append(s.records, created)
 	t := &topic{number: created.Topic}
 	s.begin(t, source)

@@ -16,6 +16,9 @@ func (img *Image) placeReplicas(number TopicNumber, first, count, factor int) ([
 			"replication factor %d is larger than the number of brokers, which is %d without those that are being removed%s",
 			factor, len(hosts), img.orCordoned())
 	}
+	if staying := img.stayingHosts(); factor <= len(staying) {
+		hosts = staying
+	}
 	assignment := balance.Place(hosts, int(number), first, count, factor)
 	if assignment == nil {
 		return nil, wire.Errorf(wire.InvalidReplicationFactor,
@@ -36,6 +39,18 @@ func (img *Image) hostsBesides(id wire.BrokerID) []balance.Host {
 	}
 	return hosts
 }
+
+// stayingHosts returns the brokers that may get new replicas, without those that are gone. A broker that is only fenced
+// probably restarts, so it is among them.
+func (img *Image) stayingHosts() []balance.Host {
+	return slices.DeleteFunc(img.hostsBesides(wire.NoBroker), func(h balance.Host) bool {
+		b := img.broker(h.ID)
+		return b.Gone || !h.Usable && !slices.ContainsFunc(b.Directories, func(d Directory) bool { return !d.Gone })
+	})
+}
+
+// Hosts returns the number of brokers that count for the replication factor of a new topic, if no request gives the factor.
+func (img *Image) Hosts() int { return len(img.stayingHosts()) }
 
 // orCordoned returns the words with which an error mentions cordoned brokers, or "" if there are none.
 func (img *Image) orCordoned() string {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -84,10 +85,42 @@ func TestThreeReplicasAreTheDefaultWithThreeBrokers(t *testing.T) {
 			t.Errorf("with %d brokers, replicas = %v and min.insync.replicas = %d, want %d replicas and %d", brokers, p.Replicas, got, want, minISR)
 		}
 	}
-	c := newCluster(t, 4)
-	c.fence(true, 3, 4)
-	if p := c.partition(c.mustCreate("t", 1, -1), 0); len(p.Replicas) != 2 {
-		t.Errorf("replicas with two of four brokers available = %v, want 2", p.Replicas)
+}
+
+func TestNewTopicsCountFencedBrokersButNoneThatLeaves(t *testing.T) {
+	gone := func(c *cluster) { c.mark(3, func(m *BrokerMarked) { m.Gone = true }) }
+	for name, tc := range map[string]struct {
+		brokers int
+		prepare func(c *cluster) // after broker 3 was fenced
+		want    ids
+	}{
+		"fenced":        {3, func(*cluster) {}, ids{1, 2, 3}},
+		"shutting down": {3, func(c *cluster) { c.change(3, false, true, "") }, ids{1, 2, 3}},
+		"gone":          {3, gone, ids{1, 2}},
+		"cordoned":      {3, func(c *cluster) { c.mark(3, func(m *BrokerMarked) { m.Directories[0].Cordoned = true }) }, ids{1, 2}},
+		"being removed": {3, func(c *cluster) {
+			c.write([]Record{&BrokerChanged{Broker: 3, Epoch: c.img.broker(3).Epoch, Draining: true}})
+		}, ids{1, 2}},
+		"all disks gone": {3, func(c *cluster) {
+			b := c.img.broker(3)
+			c.write([]Record{&DirectoriesFailed{Broker: 3, Epoch: b.Epoch, Directories: []DirectoryID{b.Directories[0].ID}}})
+			c.mark(3, func(m *BrokerMarked) { m.Directories[0].Gone = true })
+		}, ids{1, 2}},
+		"one gone, one fenced": {4, func(c *cluster) {
+			gone(c)
+			c.fence(true, 4)
+		}, ids{1, 2, 4}},
+	} {
+		for way, create := range waysToCreate {
+			t.Run(name+"/"+way, func(t *testing.T) {
+				c := newCluster(t, tc.brokers)
+				c.fence(true, 3)
+				tc.prepare(c)
+				if got := slices.Sorted(slices.Values(c.partition(create(c), 0).Replicas)); !slices.Equal(got, tc.want) {
+					t.Errorf("replicas = %v, want %v", got, tc.want)
+				}
+			})
+		}
 	}
 }
 

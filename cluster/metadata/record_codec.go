@@ -24,6 +24,7 @@ const recordVersion = 1
 // record is written in the lowest version that has all its fields.
 var newestVersion = map[Kind]uint64{
 	KindBrokerChanged:     2, // Draining
+	KindTopicCreated:      2, // MinISR
 	KindPartitionsChanged: 2, // Replicas or Awaiting
 }
 
@@ -31,6 +32,10 @@ func versionOf(rec Record) uint64 {
 	switch r := rec.(type) {
 	case *BrokerChanged:
 		if r.Draining {
+			return 2
+		}
+	case *TopicCreated:
+		if r.MinISR != MinISROne {
 			return 2
 		}
 	case *PartitionsChanged:
@@ -127,6 +132,7 @@ var newRecords = [256]func() Record{
 	KindProducerIDsSkipped:   newRecord[ProducerIDsSkipped],
 	KindClaimChanged:         newRecord[ClaimChanged],
 	KindRegistryChanged:      newRecord[RegistryChanged],
+	KindMinISRRaised:         newRecord[MinISRRaised],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],
@@ -152,6 +158,9 @@ func (r *TopicCreated) fields(f *codec) {
 	f.bool(&r.Replicated)
 	f.settings(&r.Configs)
 	list(f, &r.Partitions, (*NewPartition).fields)
+	if f.includes(r.MinISR != MinISROne) {
+		number(f, &r.MinISR)
+	}
 }
 
 func (r *PartitionsAdded) fields(f *codec) {

@@ -88,6 +88,8 @@ func everyRecord() []Record {
 		&TierChanged{PartitionRef{1, 2}, someTierHead},
 		&ClaimChanged{StoreClaim{7, Claimant{2, 3}, "a twin"}},
 		&RegistryChanged{[]wire.BrokerID{2, 1}, 3, 4},
+		&MinISRRaised{[]TopicNumber{1, 300}},
+		&TopicCreated{Topic: 5, ID: wire.TopicID{15: 1}, Name: "t", MinISR: MinISRPending},
 		&TiersForgotten{[]DroppedTier{{wire.TopicPartition{Topic: wire.TopicID{1}, Partition: 2}, 3}}},
 		&MirrorChanged{someMirror, true},
 		&TopicMirrored{5, someMirrored},

@@ -14,7 +14,7 @@ type Record interface {
 // Kind identifies the type of a record. A number is never reused for another type.
 type Kind uint8
 
-// The kinds of records. Some numbers are reserved for later records: 32 to 39 for transactions, 41 to 47 for ACLs, 49 to 55 for
+// The kinds of records. Some numbers are reserved for later records: 34 to 39 for transactions, 41 to 47 for ACLs, 49 to 55 for
 // quotas and client metrics, 58 to 63 for credentials, and 64 to 71 for voters.
 const (
 	KindClusterCreated       Kind = 1
@@ -49,6 +49,7 @@ const (
 	KindProducerIDsSkipped   Kind = 30
 	KindClaimChanged         Kind = 31
 	KindRegistryChanged      Kind = 32
+	KindMinISRRaised         Kind = 33
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48
@@ -128,6 +129,7 @@ type TopicCreated struct {
 	Replicated bool // whether the topic has durability=replicated instead of durability=fsync; this never changes
 	Configs    []Setting
 	Partitions []NewPartition
+	MinISR     MinISRDefault
 }
 
 // NewPartition is the first state of a partition.

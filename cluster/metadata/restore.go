@@ -267,11 +267,12 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 		return nil, wire.Errorf(wire.BrokerNotAvailable, "%s", wire.Sentence(err))
 	}
 	configs, _ := d.img.restoredSettings(saved, override, d.sources())
-	return d.topic(saved.Name, saved.ID, configs, assignment), nil
+	minISR := defaultFor(factor)
+	if saved.TwoInSync {
+		minISR = MinISRTwo
+	}
+	return d.topic(saved.Name, saved.ID, configs, assignment, d.img.postponed(minISR, factor)), nil
 }
-
-// Hosts returns the number of brokers that can get new replicas.
-func (img *Image) Hosts() int { return len(img.hostsBesides(wire.NoBroker)) }
 
 // EndRestore ends a restore, unless it has ended already. The reply is an error if partitions still wait for their logs, or nil.
 type EndRestore struct {

@@ -11,7 +11,7 @@ import (
 // restoredKeys decide which records a topic accepts and keeps. A restored topic keeps their values, also if it has
 // inherited them, and the brokers have other defaults now. Unlike a mirror, a restore includes the keys about replicas and disks.
 var restoredKeys = slices.Concat(mirror.CopiedKeys(), []string{
-	settings.KeyDurability, "min.insync.replicas", "unclean.leader.election.enable",
+	settings.KeyDurability, settings.KeyMinISR, "unclean.leader.election.enable",
 	settings.KeyLocalAge, settings.KeyLocalBytes, settings.KeyCopyLagAge, settings.KeyCopyLagBytes,
 })
 
@@ -42,7 +42,8 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 	if !wire.IsInternalTopic(saved.Name) && !saved.Owned {
 		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
 			_, own := setting(configs, s.Key)
-			return own || !slices.Contains(restoredKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value
+			same := topicValue(s.Key, nil, src).text() == s.Value
+			return own || !slices.Contains(restoredKeys, s.Key) || same || img.leftToDefault(saved, s)
 		})
 		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
 	}
@@ -51,6 +52,18 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 		return changedSettings(configs, nil, []string{settings.KeyTiered}), true
 	}
 	return configs, false
+}
+
+// leftToDefault reports whether an inherited value of min.insync.replicas must not become a setting of the restored topic. The
+// topic gets the value 2 back as its default. The value 1 would keep a topic with three replicas below every default.
+func (img *Image) leftToDefault(saved *SavedTopic, inherited Setting) bool {
+	switch inherited {
+	case Setting{settings.KeyMinISR, "1"}:
+		return saved.Factor >= replicasForTwo
+	case Setting{settings.KeyMinISR, "2"}:
+		return saved.TwoInSync && !setsMinISR(nil, img.clusterConfigs)
+	}
+	return false
 }
 
 // RestoredTopic is what a restore would make of a topic.

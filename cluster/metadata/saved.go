@@ -30,10 +30,12 @@ type SavedTopic struct {
 	Factor      int32            // replication factor
 	LeaderEpoch wire.LeaderEpoch // highest one of all partitions
 	Configs     []Setting
-	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys.
+	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys,
+	// and for min.insync.replicas if the topic's default of 2 was in force.
 	Inherited []Setting
 	Owned     bool                 // the topic is _schemas, and belongs to the built-in registry
 	Replaced  []mirror.Replacement // by partition; nil unless the offsets of groups may refer to records that a mirror has removed
+	TwoInSync bool                 // the default of min.insync.replicas is 2, or is pending
 }
 
 // versionReplacements is the first metadata version in which backups and restores keep SavedTopic.Replaced.
@@ -84,7 +86,7 @@ func isPortable(key string) bool {
 }
 
 func (t *topic) save(src sources) SavedTopic {
-	s := SavedTopic{ID: t.id, Name: t.name, Partitions: t.partitions}
+	s := SavedTopic{ID: t.id, Name: t.name, Partitions: t.partitions, TwoInSync: t.minISR != MinISROne}
 	for p := range t.all {
 		s.Factor, s.LeaderEpoch = max(s.Factor, int32(len(p.target()))), max(s.LeaderEpoch, p.leaderEpoch)
 	}
@@ -102,6 +104,9 @@ func (t *topic) save(src sources) SavedTopic {
 			value = strings.Join(slices.DeleteFunc(settings.SplitList(value), func(p string) bool { return p == settings.PolicyCompact }), ",")
 		}
 		s.Inherited = append(s.Inherited, Setting{key, value})
+	}
+	if s.TwoInSync && !setsMinISR(t.configs, src.cluster) {
+		s.Inherited = changedSettings(s.Inherited, []Setting{{settings.KeyMinISR, "2"}}, nil)
 	}
 	return s
 }
@@ -148,14 +153,17 @@ func (t *SavedTopic) fields(f *codec) {
 	number(f, &t.LeaderEpoch)
 	f.settings(&t.Configs)
 	f.settings(&t.Inherited)
-	if f.includes(t.Owned || len(t.Replaced) > 0) {
+	if f.includes(t.Owned || len(t.Replaced) > 0 || t.TwoInSync) {
 		f.bool(&t.Owned)
 	}
-	if f.includes(len(t.Replaced) > 0) {
+	if f.includes(len(t.Replaced) > 0 || t.TwoInSync) {
 		list(f, &t.Replaced, func(r *mirror.Replacement, f *codec) {
 			f.moment(&r.At)
 			number(f, &r.From)
 		})
+	}
+	if f.includes(t.TwoInSync) {
+		f.bool(&t.TwoInSync)
 	}
 }
 

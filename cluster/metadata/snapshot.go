@@ -284,6 +284,15 @@ func (t *topic) head(f *codec) {
 	f.settings(&t.configs)
 }
 
+// tail writes or reads the fields after the partitions.
+func (t *topic) tail(f *codec) {
+	hasDefault := t.minISR != MinISROne
+	t.mirrorFields(f, hasDefault)
+	if f.includes(hasDefault) {
+		number(f, &t.minISR)
+	}
+}
+
 // write encodes a topic, one partition after the other. Unlike readTopic, it builds no list of all partitions: such a list would
 // take as much memory as the image.
 func (t *topic) write(f *codec) {
@@ -294,7 +303,7 @@ func (t *topic) write(f *codec) {
 		f.structure(p.fields)
 	}
 	f.written = written
-	t.mirrorFields(f)
+	t.tail(f)
 }
 
 func readTopic(f *codec) *topic {
@@ -302,7 +311,8 @@ func readTopic(f *codec) *topic {
 	var partitions []partition
 	t.head(f)
 	list(f, &partitions, (*partition).fields)
-	if t.mirrorFields(f); t.mirror.ReadOnly() && len(t.mirror.Partitions) != len(partitions) {
+	t.tail(f)
+	if t.mirror.ReadOnly() && len(t.mirror.Partitions) != len(partitions) {
 		f.r.fail("topic %q has %d partitions, but %d mirrored ones", t.name, len(partitions), len(t.mirror.Partitions))
 	}
 	if len(partitions) == 0 || !orderedSettings(t.configs) {

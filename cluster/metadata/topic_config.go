@@ -80,7 +80,8 @@ func (img *Image) uncleanElection(t *topic) bool {
 // topicDefaults is the configuration of a topic without settings of its own.
 type topicDefaults struct {
 	TopicConfig
-	levels compressionLevels
+	levels     compressionLevels
+	setsMinISR bool // the cluster has a value, which overrides the MinISRDefault of each topic
 }
 
 type compressionLevels struct{ gzip, lz4, zstd int }
@@ -110,7 +111,7 @@ func (l *compressionLevels) of(codec string) int {
 }
 
 func defaultsFrom(src sources) *topicDefaults {
-	d := &topicDefaults{TopicConfig: TopicConfig{Limits: new(wire.RecordLimits)}}
+	d := &topicDefaults{TopicConfig: TopicConfig{Limits: new(wire.RecordLimits)}, setsMinISR: setsMinISR(nil, src.cluster)}
 	keys := settings.TopicKeys()
 	for i := range keys {
 		if v, ok := src.inForce(&keys[i], nil); ok {
@@ -125,6 +126,9 @@ func defaultsFrom(src sources) *topicDefaults {
 // since listeners call it for every request. So it copies the defaults, and then sets only the keys that the topic sets itself.
 func (d *topicDefaults) with(t *topic) TopicConfig {
 	c := d.TopicConfig
+	if t.minISR == MinISRTwo && !d.setsMinISR {
+		c.MinISR = 2
+	}
 	if len(t.configs) > 0 {
 		limits, levels := *d.Limits, d.levels
 		c.Limits = &limits
@@ -147,7 +151,7 @@ func (c *TopicConfig) set(levels *compressionLevels, key, value string) {
 	switch key {
 	case "retention.ms":
 		c.RetentionAge = durationOrForever(number())
-	case "min.insync.replicas":
+	case settings.KeyMinISR:
 		c.MinISR = int(number())
 	case "unclean.leader.election.enable":
 		c.UncleanElection = yes()

@@ -48,6 +48,7 @@ const (
 	KeyVoters                   = "metadata.voters"
 	KeyAutoRebalance            = "auto.leader.rebalance.enable"
 	KeyDefaultReplicationFactor = "default.replication.factor"
+	KeyMinISR                   = "min.insync.replicas"
 	KeyLeaderRate               = "leader.replication.throttled.rate"
 	KeyFollowerRate             = "follower.replication.throttled.rate"
 )
@@ -121,7 +122,8 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	{
 		Name: KeyDefaultReplicationFactor, Type: wire.TypeInt, Unset: true, validate: between(1, MaxReplicas),
 		// Kafka: the default is 1, whatever the size of the cluster.
-		Doc: "The replication factor of a new topic, if the request does not give one. If it is not set: three, or the number of brokers if there are fewer.",
+		Doc: "The replication factor of a new topic, if the request does not give one. If it is not set: three, or the number of brokers if there are fewer. " +
+			"A broker that is down counts, unless it is gone (balance.gone.ms). Brokers that are cordoned or being removed do not count.",
 	},
 	{
 		Name: "auto.create.topics.enable", Type: wire.TypeBoolean, Default: "true",
@@ -222,10 +224,11 @@ var brokerKeys = sortedByName(withOwnSynonyms(withKafkaKeys(scopeBroker, append(
 	{Name: "compression.lz4.level", Type: wire.TypeInt, Default: "9", Update: PerBroker, Doc: "The compression level of lz4."},
 	{Name: "compression.zstd.level", Type: wire.TypeInt, Default: "3", Update: PerBroker, Doc: "The compression level of zstd."},
 	{
-		Name: "min.insync.replicas", Type: wire.TypeInt, Default: "1", Update: ClusterWide, ClusterOnly: true,
+		Name: KeyMinISR, Type: wire.TypeInt, Default: "1", Update: ClusterWide, ClusterOnly: true,
 		// Kafka: before KIP-966, each broker could have its own value. Troupe has one value for the cluster.
 		Doc: "How many replicas must be in sync for acks=all. All brokers share one value: the cluster takes it from " +
-			"the configuration of its first broker, and ignores the configuration of later brokers.",
+			"the configuration of its first broker, and ignores the configuration of later brokers. " +
+			"If the cluster has no value, topics with three replicas or more have 2.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", Update: ClusterWide, ClusterOnly: true,

@@ -131,10 +131,10 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 			"This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
 	},
 	{
-		Name: "min.insync.replicas", Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym("min.insync.replicas"),
+		Name: KeyMinISR, Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym(KeyMinISR),
 		Doc: "How many replicas must be in sync for acks=all to be accepted. " +
-			"If a partition has fewer replicas, all of them must be in sync. A new topic with three replicas or more " +
-			"gets the value 2, unless the request or the dynamic configuration of the cluster sets this key.",
+			"If a partition has fewer replicas, all of them must be in sync. The default is 2 for a topic that has or had " +
+			"three replicas or more.",
 	},
 	{
 		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", ClusterOnly: true,

@@ -55,8 +55,9 @@ func (b *Broker) name() string { return fmt.Sprintf("broker %d", b.ID) }
 // Topic has the facts about a topic.
 type Topic struct {
 	Name            string
-	Replicas        int // smallest number of replicas of a partition
-	MinISR          int // min.insync.replicas; 0 if it is unknown
+	Replicas        int  // smallest number of replicas of a partition
+	MinISR          int  // min.insync.replicas; 0 if it is unknown
+	DefaultMinISR   bool // neither the topic nor the cluster sets min.insync.replicas
 	Offline         []int32
 	UnderReplicated []int32
 	Tiered          bool
@@ -221,6 +222,11 @@ func checkTopic(t *Topic, online []string) (findings []Finding) {
 		findings = append(findings, Finding{
 			Subject: name, Problem: fmt.Sprintf("producers with acks=all need all %d replicas, so the failure of one broker stops them", t.Replicas),
 			Mend: lower,
+		})
+	case t.MinISR == 1 && t.DefaultMinISR && t.Replicas >= 3:
+		findings = append(findings, Finding{
+			Subject: name, Problem: "min.insync.replicas is 1, so an acknowledged record may be on a single broker",
+			Mend: "troupe cluster config set min.insync.replicas=2 --topic " + t.Name, Advice: true,
 		})
 	case t.Replicas == 1 && len(online) > 1:
 		findings = append(findings, Finding{

@@ -358,6 +358,9 @@ func examineTopics(ctx context.Context, c *client.Client) (found []doctor.Topic,
 		if !t.Internal { // the brokers choose the replicas of internal topics
 			one.Replicas = len(slices.MinFunc(t.Partitions, func(a, b client.PartitionInfo) int { return len(a.Replicas) - len(b.Replicas) }).Replicas)
 			one.MinISR, _ = strconv.Atoi(valueOf(configs[i].Entries, "min.insync.replicas")) // 0 if it is unknown
+			one.DefaultMinISR = slices.ContainsFunc(configs[i].Entries, func(e wire.ConfigEntry) bool {
+				return e.Name == "min.insync.replicas" && e.Source == wire.SourceDefault
+			})
 		}
 		found = append(found, one)
 	}

@@ -415,20 +415,18 @@ func TestTopicWithUnreachableLeaderIsShownOffline(t *testing.T) {
 
 func TestTopicPageShowsConfigsWithOriginAndDefault(t *testing.T) {
 	broker := newFakeBroker()
-	own, given, two := "1000", "1", "2"
+	own, given := "1000", "1"
 	broker.configs = []wire.ConfigEntry{
 		{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic, Synonyms: []wire.ConfigSynonym{
 			{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic}, {Name: "log.retention.hours", Value: &given, Source: wire.SourceDefault},
 		}},
 		{Name: "preallocate", Value: &given, Source: wire.SourceDefault},
-		{Name: "min.insync.replicas", Value: &two, Source: wire.SourceDynamicTopic},
 		{Name: "secret", Sensitive: true, Source: wire.SourceStaticBroker},
 	}
 	address := serve(t, broker)
 	_, _, body := get(t, request(t, http.MethodGet, "http://"+address+"/topics/orders"))
 	wantTexts(t, "/topics/orders", body,
 		`retention.ms</code></a></td><td class="long"><code>1000</code></td><td>this topic</td><td class="long"><code>log.retention.hours=1</code></td>`,
-		`<code>2</code></td><td class="text">this topic (Troupe sets 2 for new topics with three replicas or more)</td>`,
 		`<a href="/explain?topic=orders&amp;partition=0"`,
 		`secret</code></a></td><td class="long">hidden</td><td>this broker, at its start</td>`,
 		"1 key with its default<",

@@ -211,15 +211,6 @@ func (r configRow) Example() string {
 	return "90s, 12h or 7d"
 }
 
-// Note explains min.insync.replicas=2, which Troupe sets for new topics although no user has asked for it. It returns ""
-// for other values.
-func (r configRow) Note() string {
-	if r.OwnValue() && r.Name == "min.insync.replicas" && r.Value != nil && *r.Value == "2" {
-		return "Troupe sets 2 for new topics with three replicas or more" // see cluster/decisions/0006-two-in-sync-by-default.md
-	}
-	return ""
-}
-
 // topicChange changes a topic as a form asks, and returns the address of the page that the browser loads next.
 type topicChange func(r *http.Request, topics Topics, name string) (next string, err error)
 
