@@ -143,16 +143,21 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 	if m.Resource.Type == wire.ConfigGroup {
 		return groupRecord(m.Resource.Name, set, unset), nil
 	}
+	a.note(m.Resource.Name, res, next)
+	return &ConfigChanged{Resource: m.Resource, Set: set, Unset: unset}, nil
+}
+
+// note keeps the next settings of a topic or of all brokers for followMinISR.
+func (a *alteration) note(name string, res resource, next []Setting) {
 	before, _ := setting(res.settings, settings.KeyMinISR)
 	after, _ := setting(next, settings.KeyMinISR)
 	a.changesMinISR = a.changesMinISR || before != after
 	switch {
 	case res.topic != nil:
 		a.nextTopics[res.topic.number] = next
-	case m.Resource.Name == "":
+	case name == "":
 		a.nextCluster = next
 	}
-	return &ConfigChanged{Resource: m.Resource, Set: set, Unset: unset}, nil
 }
 
 // outlastsReplace reports whether a setting stays although a request with Replace does not name it. These are the settings that

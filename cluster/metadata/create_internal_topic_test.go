@@ -155,11 +155,11 @@ func TestRemovalOfNeededSettingOfInternalTopicBringsItBack(t *testing.T) {
 		c := newCluster(t, 3)
 		id := c.internal(name)
 		c.mustSet(allBrokers, "unclean.leader.election.enable", "true")
-		want, res := c.configOn(nil, id), wire.ConfigResource{Type: wire.ConfigTopic, Name: name}
+		want, res := c.config(id), wire.ConfigResource{Type: wire.ConfigTopic, Name: name}
 		c.mustSet(res, "cleanup.policy", "compact,delete")
 		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Changes: []wire.ConfigChange{unset("cleanup.policy")}}}})
 		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Replace: true}}})
-		got := c.configOn(nil, id)
+		got := c.config(id)
 		if got.SegmentBytes == want.SegmentBytes {
 			t.Errorf("segment.bytes of %s after its removal = %d, want the default", name, got.SegmentBytes)
 		}

@@ -66,7 +66,7 @@ func (c *cluster) expectMinISR(when string, id wire.TopicID, want int, source wi
 	c.restoreSnapshot()
 	entries := c.img.Local(1, nil).TopicConfigEntries(c.img.topicByID(id).name)
 	e := entries[slices.IndexFunc(entries, func(e wire.ConfigEntry) bool { return e.Name == settings.KeyMinISR })]
-	if got := c.configOn(nil, id).MinISR; got != want || *e.Value != fmt.Sprint(want) || e.Source != source {
+	if got := c.config(id).MinISR; got != want || *e.Value != fmt.Sprint(want) || e.Source != source {
 		c.t.Errorf("min.insync.replicas %s = %d, described as %s from source %d; want %d from source %d", when, got, *e.Value, e.Source, want, source)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-func (c *cluster) configOn(static map[string]string, id wire.TopicID) TopicConfig {
-	config, _ := c.img.Local(1, static).TopicConfig(id)
+func (c *cluster) config(id wire.TopicID) TopicConfig {
+	config, _ := c.img.Local(1, nil).TopicConfig(id)
 	return config
 }
 
@@ -40,7 +40,7 @@ func TestEachHoldLastsForDayFromEndOfItsRestore(t *testing.T) {
 		c.do(ReleaseHolds{})
 		c.restoreSnapshot()
 		for i, id := range topics {
-			if held := c.configOn(nil, id).Held; held != step.want[i] {
+			if held := c.config(id).Held; held != step.want[i] {
 				t.Errorf("topic %d is held after another %s = %t, want %t", i, step.wait, held, step.want[i])
 			}
 		}
@@ -78,7 +78,7 @@ func tieredRestore(c *cluster) wire.TopicPartition {
 
 func TestHoldLeavesLocalRetentionAndSizesAlone(t *testing.T) {
 	c := newCluster(t, 1)
-	config := c.configOn(nil, tieredRestore(c).Topic)
+	config := c.config(tieredRestore(c).Topic)
 	if got := config.Tier(); got.Total.Age != -1 || got.Total.Bytes != 5 || got.Local.Age != time.Second {
 		t.Errorf("limits during the hold = %+v, want no total age, 5 bytes, and a second on disk", got)
 	}
