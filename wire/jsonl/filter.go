@@ -200,6 +200,9 @@ func (f Filter) compareString(text string) (order int, err error) {
 		}
 		return cmp.Compare(duration, *f.duration), nil
 	}
+	if order, ok := f.moment.compareDay(text); ok {
+		return order, nil
+	}
 	if f.duration != nil && f.orders() { // only here is a text such as 3D or PT5S certainly meant as a duration
 		if duration, err := amount.Duration(text); err == nil {
 			return cmp.Compare(duration, *f.duration), nil

@@ -116,6 +116,17 @@ func (m moment) compare(constant moment) (order int, err error) {
 	return 0, errNeedsTimeOfDay
 }
 
+// compareDay compares a text that begins with a date, and goes on in an unknown form, with the constant m. It returns false
+// unless that whole day is before or after the constant, in all zones.
+func (m moment) compareDay(text string) (order int, ok bool) {
+	if m.kind != zoned && m.kind != zoneless || len(text) < len(time.DateOnly) {
+		return 0, false
+	}
+	day, err := time.Parse(time.DateOnly, text[:len(time.DateOnly)])
+	order = day.Add(-mostAhead).Compare(m.at)
+	return order, err == nil && order == day.Add(24*time.Hour+mostBehind).Compare(m.at)
+}
+
 // mayEqualTime reports whether a text and the constant could be the same time or duration, in some zone or some unit.
 func (f Filter) mayEqualTime(text string) bool {
 	if number, ok := parseNumber(text); ok {
