@@ -146,6 +146,7 @@ func TestFieldsAndParametersTakeEffectOrAreRefused(t *testing.T) {
 			PUT /config/s {"compatibility":null,"normalize":null} => {}
 			GET /config/s => {"compatibilityLevel":"BACKWARD","validateNewSchemas":false}
 			PUT /config/s {"validateNewSchemas":null} => {}
+			PUT /config/s {"validateNewSchemas":null} => {}
 			GET /config/s => error 40408
 			POST /subjects/s/versions?force=true {"schema":"\"int\""} => error 409: the schema is incompatible
 			POST /subjects/t/versions?force=true {"schema":"\"int\""} => {"id":2}

@@ -42,7 +42,8 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := wire.ChangeSchemas{Action: wire.SchemaSetConfig, Level: string(body.Level), Unset: c.unsetFields(all)}
+	setsValue := body.Level != "" || body.Normalize != nil || body.Validate != nil
+	q := wire.ChangeSchemas{Action: wire.SchemaSetConfig, Level: string(body.Level), Unset: c.unsetFields(all, setsValue)}
 	// KafkaJS sets the level after the first version of a subject. A producer may not change the level, but may ask for the present one.
 	onlyLevel := body.Normalize == nil && body.Validate == nil && len(q.Unset) == 0
 	if config, _ := all.Config(c.subject); onlyLevel && config.Level() == body.Level && c.onlyProduces() {
@@ -50,11 +51,13 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 	}
 	c.client.Arguments += fmt.Sprintf(" compatibility=%.50s", body.Level)
 	if body.Normalize != nil {
-		q.SetsNormalize, q.Normalize = true, *body.Normalize
+		q.SetsNormalize = true
+		q.Normalize = *body.Normalize
 		c.client.Arguments += fmt.Sprintf(" normalize=%t", q.Normalize)
 	}
 	if body.Validate != nil {
-		q.SetsValidate, q.Validate = true, *body.Validate
+		q.SetsValidate = true
+		q.Validate = *body.Validate
 		c.client.Arguments += fmt.Sprintf(" validateNewSchemas=%t", q.Validate)
 	}
 	if len(q.Unset) > 0 {
@@ -64,21 +67,25 @@ func (c *call) setConfig(ctx context.Context) (any, error) {
 	return body, err
 }
 
-// unsetFields returns the subject's own settings that a valid body removes. As in Confluent's registry, null removes a setting. So does any
-// value for an unsupported setting from another registry's log, since decodeSettings accepts only empty ones.
-func (c *call) unsetFields(all *catalog.Catalog) (unset []string) {
+// unsetFields returns the settings that a valid body removes. As in Confluent's registry, null removes a setting. So does any value for an
+// unsupported setting from another registry's log, since decodeSettings accepts only empty ones.
+//
+// A removal needs a newer metadata version, so a removal that changes nothing is omitted. A request that sets no value keeps it, and so
+// succeeds if it comes twice.
+func (c *call) unsetFields(all *catalog.Catalog, setsValue bool) (unset []string) {
 	var fields map[string]any
 	_ = c.decode(&fields) // decodeSettings has checked the body
 	for name, value := range fields {
+		supported := slices.Contains(configFields, name)
 		switch {
-		case slices.Contains(configFields, name) && value != nil:
+		case supported && value != nil:
 			continue
 		case name == "compatibility":
 			name = "compatibilityLevel"
 		case name == "compatibilityLevel": // some clients have one type for requests and answers, and send its empty field
 			continue
 		}
-		if all.HasOwnSetting(c.subject, name) {
+		if all.HasOwnSetting(c.subject, name) || supported && !setsValue {
 			unset = append(unset, name)
 		}
 	}
