@@ -65,14 +65,15 @@ func (c *Catalog) withTwoNumberings(e *Examiner, q Lookup) (*offer, error) {
 }
 
 // forRegistration returns the version that answers a registration, or nil if the client needs a new one. A substitute is right only for
-// the messages that follow no map. So it serves only if the registry is read-only, or if an old schema would become the latest again.
+// the messages that follow no map. So it serves only if the subject takes no new schemas, or if an old schema would become the latest again.
 func (c *Catalog) forRegistration(found numbered, env Env) *Version {
 	if found.substitute == nil {
 		return found.own
 	}
 	subject := found.substitute.Subject
 	latest, _ := c.Version(subject, Latest, false)
-	if latest == found.substitute && !env.ReadOnly && c.checkWritable(subject) == nil {
+	mode, _ := c.Mode(subject)
+	if latest == found.substitute && !env.ReadOnly && mode == ReadWrite {
 		return nil
 	}
 	return found.substitute

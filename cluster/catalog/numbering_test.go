@@ -121,12 +121,28 @@ func TestVersionWithOtherNumberingServesOnlyClientThatCanGetNoOwn(t *testing.T) 
 			}
 			standby := start()
 			standby.env.ReadOnly = true
-			for state, r := range map[string]*registry{"on a standby": standby, "in READONLY": start(mode("", "READONLY")), "after a newer version": start(newer)} {
+			for state, r := range map[string]*registry{
+				"on a standby": standby, "in READONLY": start(mode("", "READONLY")), "in IMPORT": start(mode("", "IMPORT")),
+				"after a newer version": start(newer),
+			} {
 				if answer, err := r.try(c.q); (answer.ID == 41) != c.found {
 					t.Errorf("registration %s = id %d, %v; want the stored id: %t", state, answer.ID, err, c.found)
 				}
 			}
 		})
+	}
+}
+
+func TestNormalizingLookupOfJavaFindsVersionOnceItsFileIsRegistered(t *testing.T) {
+	r := load(t)
+	r.do(level("s", "FULL_TRANSITIVE"), addProto(orderJava))
+	lookup := catalog.Lookup{Subject: "s", Schema: addProto(orderJava).Schema, Normalize: true}
+	if _, err := r.Find(new(catalog.Examiner), lookup); catalog.CodeOf(err) != catalog.SchemaNotFound {
+		t.Errorf("lookup of a version with the other numbering = %v, want the code %d", err, catalog.SchemaNotFound)
+	}
+	id := r.do(addProto(orderFile)).ID
+	if v, err := r.Find(new(catalog.Examiner), lookup); err != nil || v.ID != id {
+		t.Errorf("lookup after the registration of the file = %v, %v; want the id %d", v, err, id)
 	}
 }
 
