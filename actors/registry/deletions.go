@@ -13,10 +13,11 @@ const finishPause = 10 * time.Second
 // finishDeletions asks the leader for the tombstones that another registry or an older broker has not written. Without them, deleted
 // versions and settings would return after compaction. The reader calls it after each round, so it does not wait.
 func (r *Registry) finishDeletions(c *catalog.Catalog) {
-	if !c.HasUnfinishedDeletions() {
+	state := r.Sys.Image.Load().Registry()
+	if !state.Owned || state.ReadOnly != nil || !c.HasUnfinishedDeletions() {
 		return
 	}
-	if state := r.Sys.Image.Load().Registry(); !state.Owned || state.ReadOnly != nil || !r.finishing.TryAcquire(1) {
+	if !r.finishing.TryAcquire(1) {
 		return
 	}
 	r.Sys.Go(func() {

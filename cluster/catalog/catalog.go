@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -82,9 +83,10 @@ func (c *Catalog) apply(r Record) error {
 	return nil
 }
 
-// applyEntry sets or deletes an entry. A record that it cannot use never gets a tombstone.
+// applyEntry sets or deletes an entry.
 func (c *Catalog) applyEntry(e entry, r Record) (err error) {
-	keys := keysAfter(c.keysOf(e), r)
+	keys := c.keysOf(e)
+	wasVersion := e.keyType == keySchema && e.subject != "" && c.exists(e)
 	switch e.keyType {
 	case keySchema:
 		err = c.applySchema(e.subject, e.version, r.content())
@@ -93,10 +95,25 @@ func (c *Catalog) applyEntry(e entry, r Record) (err error) {
 	case keyMode:
 		err = applySetting(c.modes, e.subject, r.content(), func(v modeValue) Mode { return v.Mode })
 	}
-	if err == nil {
-		c.setKeys(e, keys)
+	keys = without(keys, r.Key)
+	// Only a null value makes compaction drop a key. A record that the registry cannot use must not get a tombstone.
+	if r.Value != nil && err == nil {
+		keys = append(keys, string(r.Key))
+	}
+	c.setKeys(e, keys)
+	// Karapace, which never writes a null value, removes the level together with the last version, and writes no record for that.
+	if wasVersion && r.Value != nil && len(c.subjects[e.subject]) == 0 {
+		c.removeConfig(e.subject)
 	}
 	return err
+}
+
+// removeConfig removes the settings of a subject whose records remain in the log.
+func (c *Catalog) removeConfig(subject string) {
+	e := entry{keyType: keyConfig, subject: subject}
+	keys := c.keysOf(e)
+	delete(c.configs, subject)
+	c.setKeys(e, keys)
 }
 
 func inContext(subject string) bool { return strings.HasPrefix(subject, ":.") }
@@ -158,11 +175,12 @@ func (v *Version) softDeleted() *Version {
 
 // clear removes the soft-deleted versions of a subject, or of all subjects.
 func (c *Catalog) clear(subject string) {
-	for name, versions := range c.subjects {
-		if subject != "" && subject != name {
-			continue
-		}
-		for _, v := range slices.Clone(versions) {
+	subjects := []string{subject}
+	if subject == "" {
+		subjects = slices.Collect(maps.Keys(c.subjects))
+	}
+	for _, name := range subjects {
+		for _, v := range slices.Clone(c.subjects[name]) {
 			if v.Deleted {
 				keys := c.keysOf(v.entry())
 				c.remove(v)

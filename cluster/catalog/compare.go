@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/schema/definition"
 )
 
 // Lookup asks for the version of a subject that has a schema.
@@ -30,6 +29,9 @@ func (c *Catalog) Find(e *Examiner, q Lookup) (*Version, error) {
 }
 
 // match returns the newest version that means the same as a schema, or nil. It compares texts first, which needs no parsing of stored schemas.
+//
+// The loose forms count last. So an Avro schema with its references written out finds the version with the references. As in Confluent's
+// registry, the reverse is no match: a client that names references wants them stored.
 func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, deleted bool) (*Version, error) {
 	if v := c.withText(subject, text, deleted); v != nil {
 		return v, nil
@@ -41,33 +43,18 @@ func (c *Catalog) match(e *Examiner, subject string, text wire.SchemaText, delet
 	if v := c.withText(subject, offered.printed, deleted); v != nil {
 		return v, nil
 	}
+	var loose *Version
 	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
-		switch meaning, err := e.meaning(c, v.Schema); {
+		switch stored, err := e.summarize(c, v.Schema); {
 		case err != nil:
 			return nil, err
-		case meaning == offered.meaning:
+		case stored.meaning == offered.meaning:
 			return v, nil
+		case stored.looseMeaning == offered.looseMeaning:
+			loose = cmp.Or(loose, v)
 		}
 	}
-	return c.matchLoosely(e, subject, offered, deleted)
-}
-
-// matchLoosely returns the newest version whose loose form equals an offer, or nil. So an Avro schema with its references written out finds
-// the version with the references. As in Confluent's registry, the reverse is no match: a client that names references wants them stored.
-func (c *Catalog) matchLoosely(e *Examiner, subject string, offered *offer, deleted bool) (*Version, error) {
-	for _, v := range slices.Backward(listed(c, c.subjects, subject, deleted)) {
-		hasLooseForm := v.Format == definition.JSON || v.Format == definition.Avro && len(v.References) > 0
-		if !hasLooseForm {
-			continue
-		}
-		switch meaning, err := e.looseMeaning(c, v.Schema); {
-		case err != nil:
-			return nil, err
-		case meaning == offered.looseMeaning:
-			return v, nil
-		}
-	}
-	return nil, nil
+	return loose, nil
 }
 
 func (c *Catalog) withText(subject string, text wire.SchemaText, deleted bool) *Version {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/schema/definition"
@@ -124,35 +123,42 @@ func (o *offer) parse() {
 	}
 }
 
-// meaning returns the digest of the normal form of a stored schema. It is zero for a schema that cannot be parsed.
-func (e *Examiner) meaning(c *Catalog, s *Schema) (digest, error) {
-	return e.digestOnce(c, s, &s.meaning, func(d *definition.Definition) wire.SchemaText {
-		return wire.SchemaText{Format: s.Format, Text: d.Normalized(), References: s.References}
-	})
+// summary is what comparisons need to know about a stored schema. It is zero for a schema that cannot be parsed.
+type summary struct {
+	meaning      digest // of the normal form
+	looseMeaning digest // of the form that Definition.Loose returns
+	foreign      bool   // whether the text may be the spelling of another registry
 }
 
-// looseMeaning is like meaning, for the form that Definition.Loose returns.
-func (e *Examiner) looseMeaning(c *Catalog, s *Schema) (digest, error) {
-	return e.digestOnce(c, s, &s.looseMeaning, func(d *definition.Definition) wire.SchemaText {
-		if s.Format == definition.Avro {
-			return wire.SchemaText{Format: s.Format, Text: d.Loose()}
-		}
-		return wire.SchemaText{Format: s.Format, Text: d.Loose(), References: s.References}
-	})
-}
-
-// digestOnce returns the digest of one form of a stored schema, and keeps it in the cache.
-func (e *Examiner) digestOnce(c *Catalog, s *Schema, cache *atomic.Pointer[digest], form func(*definition.Definition) wire.SchemaText) (digest, error) {
-	if known := cache.Load(); known != nil {
+// summarize returns the summary of a stored schema. Only the first call for a schema parses it.
+func (e *Examiner) summarize(c *Catalog, s *Schema) (summary, error) {
+	if known := s.summary.Load(); known != nil {
 		return *known, nil
 	}
-	var meaning digest
-	err := e.Inspect(c, s, func(d *definition.Definition) { meaning = digestOf(form(d)) })
+	var result summary
+	err := e.Inspect(c, s, func(d *definition.Definition) { result = summaryOf(s.SchemaText, d) })
 	if code := CodeOf(err); err != nil && code != InvalidSchema && code != TooLarge {
-		return meaning, err
+		return result, err
 	}
-	cache.Store(new(meaning))
-	return meaning, nil
+	s.summary.Store(new(result))
+	return result, nil
+}
+
+func summaryOf(stored wire.SchemaText, d *definition.Definition) (result summary) {
+	normalized := stored
+	normalized.Text = d.Normalized()
+	result.meaning = digestOf(normalized)
+	switch {
+	case stored.Format == definition.JSON:
+		result.looseMeaning = digestOf(wire.SchemaText{Format: stored.Format, Text: d.Loose(), References: stored.References})
+	case stored.Format == definition.Avro && len(stored.References) > 0:
+		result.looseMeaning = digestOf(wire.SchemaText{Format: stored.Format, Text: d.Loose()})
+	default:
+		result.looseMeaning = result.meaning
+	}
+	sortedJSON := stored.Format == definition.JSON && stored.Text == normalized.Text // the print keeps Karapace's order of keys
+	result.foreign = sortedJSON || stored.Text != d.Text()
+	return result
 }
 
 // judge returns why an offer is incompatible with a version.

@@ -70,13 +70,9 @@ func (c *Catalog) setKeys(e entry, keys []string) {
 	}
 }
 
-// keysAfter returns the keys of an entry after one of its records. Only a null value makes compaction drop a key.
-func keysAfter(keys []string, r Record) []string {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return k == string(r.Key) })
-	if r.Value != nil {
-		keys = append(keys, string(r.Key))
-	}
-	return keys
+// without returns a copy of keys that lacks one key.
+func without(keys []string, key []byte) []string {
+	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return k == string(key) })
 }
 
 // tombstones returns the records that delete an entry for good, or nil if it does not exist.
@@ -100,15 +96,24 @@ func (c *Catalog) HasUnfinishedDeletions() bool {
 	return len(c.spellings.deleted) > 0
 }
 
-// finishDeletions returns the missing tombstones of at most maxErased entries. They do not change the catalog's content.
+// finishBytes is the size of keys at which a batch of missing tombstones ends. The keys of other registries can have any size, and
+// the batch must fit into a message between brokers.
+const finishBytes = 512 << 10
+
+// finishDeletions returns one batch of the missing tombstones. They do not change the catalog's content.
 func (c *Catalog) finishDeletions() (d Decision) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	entries := slices.SortedFunc(maps.Keys(c.spellings.deleted), func(a, b entry) int {
 		return cmp.Or(strings.Compare(a.subject, b.subject), strings.Compare(a.keyType, b.keyType), cmp.Compare(a.version, b.version))
 	})
-	for _, e := range entries[:min(len(entries), maxErased)] {
+	size := 0
+	for _, e := range entries {
 		for _, k := range c.spellings.deleted[e] {
+			if size >= finishBytes {
+				return d
+			}
+			size += len(k)
 			d.Records = append(d.Records, Record{Key: []byte(k)})
 		}
 	}

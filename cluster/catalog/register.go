@@ -115,11 +115,11 @@ func (c *Catalog) importVersion(q *wire.ChangeSchemas, e *Examiner) (Decision, e
 	if err != nil {
 		return Decision{}, err
 	}
-	meaning, err := e.meaning(c, v.Schema)
+	stored, err := e.summarize(c, v.Schema)
 	switch {
 	case err != nil:
 		return Decision{}, err
-	case meaning != offered.meaning || differ || len(uses) == 0 && c.meantOther(q.ID, v.content):
+	case stored.meaning != offered.meaning || differ || len(uses) == 0 && c.meantOther(q.ID, v.content):
 		return Decision{}, Errorf(NotPermitted, "the id %d belongs or has belonged to another schema", q.ID)
 	}
 	if known := last(ofSubject(uses, q.Subject), false); known != nil && v.Number <= 0 {

@@ -22,11 +22,9 @@ type Schema struct {
 	// Metadata and RuleSet come only from the log of a foreign registry. Clients need them, for example to decrypt fields.
 	Metadata, RuleSet json.RawMessage
 
-	content digest                 // of the stored text
-	words   words                  // likewise
-	meaning atomic.Pointer[digest] // of the normal form; nil until an Examiner has needed it
-
-	looseMeaning atomic.Pointer[digest] // like meaning, of the loose form
+	content digest                  // of the stored text
+	words   words                   // likewise
+	summary atomic.Pointer[summary] // nil until an Examiner has needed it
 }
 
 // Version is a schema in a subject. It is immutable.

@@ -3,6 +3,7 @@ package catalog_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -100,7 +101,9 @@ func TestClearedVersionDoesNotReturnAfterAnotherDeletionOfItsSubject(t *testing.
 }
 
 func TestRecordThatCannotBeReadGetsNoTombstone(t *testing.T) {
-	r := load(t, raw(fmt.Sprintf(versionKeys[2], 1), `{"id":"one"}`), foreign(":.other:s", 1, 1, `"int"`, ""))
+	reused := fmt.Sprintf(versionKeys[2], 2)
+	r := load(t, raw(fmt.Sprintf(versionKeys[2], 1), `{"id":"one"}`), foreign(":.other:s", 1, 1, `"int"`, ""),
+		raw(reused, ""), raw(reused, `{"id":"two"}`))
 	if r.HasUnfinishedDeletions() {
 		t.Error("skipped records count as deletions")
 	}
@@ -164,6 +167,76 @@ func TestJSONSchemaIsFoundWithKarapacesNumbers(t *testing.T) {
 		id := r.do(q).ID
 		if v, _ := r.Version("s", catalog.Latest, false); (id == 7) != same || !same && v.Text != text {
 			t.Errorf("%s: id = %d, latest text = %s; want the id 7 (%t), or else the client's spelling", text, id, v.Text, same)
+		}
+	}
+}
+
+func TestLevelEndsWhenKarapaceErasesLastVersion(t *testing.T) {
+	first := foreign("é", 1, 1, `"int"`, "")
+	second := foreign("é", 2, 2, `"long"`, "")
+	none := raw(levelKeys[1], `{"compatibilityLevel":"NONE"}`)
+	nameless := foreign("", 1, 1, `"int"`, "")
+	byKarapace := catalog.Record{Key: first.Key, Value: []byte{}}
+	for name, c := range map[string]struct {
+		log  []catalog.Record
+		want catalog.Level
+	}{
+		"last version":                {[]catalog.Record{first, none, byKarapace}, "BACKWARD"},
+		"subject is registered again": {[]catalog.Record{first, none, byKarapace, first}, "BACKWARD"},
+		"level is set again":          {[]catalog.Record{first, none, byKarapace, none}, "NONE"},
+		"another version remains":     {[]catalog.Record{first, second, none, byKarapace}, "NONE"},
+		"versions are compacted":      {[]catalog.Record{none, byKarapace, second}, "NONE"},
+		"version without a subject": {[]catalog.Record{
+			raw(`{"keytype":"CONFIG"}`, `{"compatibilityLevel":"NONE"}`), nameless, {Key: nameless.Key, Value: []byte{}},
+		}, "NONE"},
+		"tombstone of Confluent": {[]catalog.Record{first, none, {Key: first.Key}}, "NONE"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := load(t, c.log...)
+			r.do(change{Action: wire.SchemaFinishDeletions})
+			r.wantFinalDeletions()
+			if config, _ := r.Config("é"); config.Level() != c.want {
+				t.Errorf("level = %s, want %s", config.Level(), c.want)
+			}
+		})
+	}
+}
+
+func TestMissingTombstonesComeInSmallBatchesAndSpareNewVersions(t *testing.T) {
+	subject := strings.Repeat("s", 100<<10) // another registry has no limit
+	var log []catalog.Record
+	for number := range 12 {
+		log = append(log, catalog.Record{Key: foreign(subject, number+1, 0, "", "").Key, Value: []byte{}})
+	}
+	r := load(t, log...)
+	r.do(change{Action: wire.SchemaFinishDeletions})
+	if written := len(r.log) - len(log); written*len(subject) > 1<<20 || !r.HasUnfinishedDeletions() {
+		t.Fatalf("the first batch has %d tombstones, want less than 1 MiB", written)
+	}
+	next := load(t, append(r.log, foreign(subject, 12, 7, `"int"`, ""))...) // the next leader
+	next.do(change{Action: wire.SchemaFinishDeletions})
+	next.wantFinalDeletions()
+	if !next.HasID(subject, 7) {
+		t.Error("a tombstone has deleted the version that was registered between two batches")
+	}
+}
+
+func TestSchemaOfManySubjectsIsParsedOnceForAllRegistrations(t *testing.T) {
+	texts := []string{`{"type":"int","p":1,"q":2,"r":3}`, `{"type":"int","q":2,"p":1,"r":3}`}
+	r := load(t)
+	for i := range 20 {
+		r.Apply(foreign(fmt.Sprintf("s%02d", i), 1, 1+i%2, texts[i%2], ""))
+	}
+	turns := 0
+	env := catalog.Env{Examiner: &catalog.Examiner{Turn: func(work func()) error {
+		turns++
+		work()
+		return nil
+	}}}
+	q := add("new", `{"type":"int","r":3,"p":1,"q":2}`)
+	for range 2 { // the second decision blocks all other changes
+		if d, err := r.Decide(&q, env); err != nil || d.Answer.ID != 3 || turns != 3 {
+			t.Fatalf("decision = id %d, %v after %d turns; want the id 3, and one turn for each of the three schemas", d.Answer.ID, err, turns)
 		}
 	}
 }

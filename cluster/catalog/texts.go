@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/troupe-mq/troupe/wire"
-	"github.com/troupe-mq/troupe/wire/schema/definition"
 )
 
 // Registries have spelled one schema in several ways. Karapace sorts the keys of the client's JSON, and each registry has changed its
@@ -71,28 +70,24 @@ func (c *Catalog) reusable(e *Examiner, sent, text wire.SchemaText) (*Schema, er
 
 // candidates returns the schemas with certain words. A new version must not inherit metadata or rules, so it omits schemas with these.
 func (c *Catalog) candidates(w words) (schemas []*Schema) {
+	seen := map[*Schema]bool{} // many subjects can share a schema
 	for _, v := range listed(c, c.byWords, w, true) {
-		if v.Metadata == nil && v.RuleSet == nil {
+		if v.Metadata == nil && v.RuleSet == nil && !seen[v.Schema] {
+			seen[v.Schema] = true
 			schemas = append(schemas, v.Schema)
 		}
 	}
-	return slices.Compact(schemas)
+	return schemas
 }
 
 // respells reports whether a stored schema is an offer in the spelling of another registry. Two different prints of this registry keep
 // two ids even if they mean the same, as in Confluent's registry: tools take the order of columns from the text.
-func (e *Examiner) respells(c *Catalog, s *Schema, o *offer) (foreign bool, _ error) {
-	if meaning, err := e.meaning(c, s); err != nil || meaning != o.meaning {
+func (e *Examiner) respells(c *Catalog, s *Schema, o *offer) (bool, error) {
+	if stored, err := e.summarize(c, s); err != nil || stored.meaning != o.meaning || !stored.foreign {
 		return false, err
 	}
-	if differ, err := e.ambiguous(c, listed(c, c.byID, s.ID, true)); err != nil || differ {
-		return false, err
-	}
-	err := e.Inspect(c, s, func(d *definition.Definition) {
-		sortedJSON := s.Format == definition.JSON && s.Text == d.Normalized() // the print keeps Karapace's order of keys
-		foreign = sortedJSON || s.Text != d.Text()
-	})
-	return foreign, err
+	differ, err := e.ambiguous(c, listed(c, c.byID, s.ID, true))
+	return !differ && err == nil, err
 }
 
 // ambiguous reports whether the versions with one id have different schemas. It parses them only if their texts differ.
@@ -101,15 +96,15 @@ func (e *Examiner) ambiguous(c *Catalog, uses []*Version) (bool, error) {
 		if v.content == uses[0].content {
 			continue
 		}
-		first, err := e.looseMeaning(c, uses[0].Schema)
+		first, err := e.summarize(c, uses[0].Schema)
 		if err != nil {
 			return false, err
 		}
-		other, err := e.looseMeaning(c, v.Schema)
+		other, err := e.summarize(c, v.Schema)
 		if err != nil {
 			return false, err
 		}
-		if other != first || first == (digest{}) {
+		if other.looseMeaning != first.looseMeaning || first == (summary{}) {
 			return true, nil
 		}
 	}

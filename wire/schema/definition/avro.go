@@ -151,7 +151,8 @@ func (p *avroParser) parseType(source *tree, namespace string) (_ *avroType, err
 // find returns a named type. Like Java, it also finds a type without a namespace, once its definition is complete.
 func (p *avroParser) find(name, namespace string) (*avroType, error) {
 	const unknown = "unknown type %.200q: define it before its first use, or add a reference"
-	full, bare := newAvroName(name, namespace), avroName{short: name}
+	full := newAvroName(name, namespace)
+	bare := avroName{short: name}
 	known := cmp.Or(p.named[full], p.named[bare])
 	switch {
 	case known == nil || name[0] == '.':

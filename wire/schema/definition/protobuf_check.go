@@ -130,7 +130,8 @@ func nameInPackage(message protoreflect.MessageDescriptor) string {
 
 // compareLabels checks two fields with numbers. Confluent's registry lets them gain or lose a label, but not change it.
 func (c *protoChecker) compareLabels(reader, writer protoreflect.FieldDescriptor) {
-	read, written := protoLabel(reader), protoLabel(writer)
+	read := protoLabel(reader)
+	written := protoLabel(writer)
 	if read != "" && written != "" && read != written {
 		c.add(reader, "field %d is a number, so its label cannot change from the writer's %s to the reader's %s",
 			reader.Number(), writer.Cardinality(), reader.Cardinality())
