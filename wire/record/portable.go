@@ -38,10 +38,11 @@ func portableGzip(src []byte) bool {
 }
 
 func portableSnappy(src []byte) bool {
+	decompressedBytes := snappyBytes
 	if isXerial(src) {
-		return true
+		decompressedBytes = xerialBytes
 	}
-	size, err := snappyBytes(src, snappyBestRatio*len(src))
+	size, err := decompressedBytes(src, snappyBestRatio*len(src))
 	return err == nil && size > 0 && !bytes.HasPrefix(src, snappyFramedMagic)
 }
 

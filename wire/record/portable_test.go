@@ -77,6 +77,8 @@ func variants(t *testing.T, records []byte) []variant {
 		{"snappy: two xerial streams", Snappy, compressSnappy(compressSnappy(nil, head), tail), kept},
 		{"snappy: its own stream format", Snappy, writtenBy(t, framedSnappy, records), recompressed},
 		{"snappy: impossible size", Snappy, []byte{0xff, 0xff, 0xff, 0x0f, 0}, refused},
+		{"snappy: xerial stream without a block", Snappy, xerialHeader, refused},
+		{"snappy: xerial stream with half a block", Snappy, compressSnappy(nil, records)[:len(xerialHeader)+20], refused},
 		{"snappy: empty", Snappy, nil, refused},
 
 		{"lz4: content size", LZ4, lz4With(records, alone|lz4ContentSize, size64K, 1, 2, 0, 0, 0, 0, 0, 0), kept},
@@ -119,6 +121,34 @@ func TestCheckRecompressesWhatJavaCannotRead(t *testing.T) {
 		if got != v.want || err == nil && !bytes.Equal(c.Batches, batch) {
 			t.Errorf("%s: the batch is %s (%v), want it %s with the same header and records", v.name, got, err, v.want)
 		}
+	}
+}
+
+// Compaction and Troupe's own consumers must read all that Java's client reads.
+func TestKeptVariantsAreDecompressed(t *testing.T) {
+	records := produced(None, 50)[HeaderBytes:]
+	for _, v := range variants(t, records) {
+		if v.want != kept {
+			continue
+		}
+		if got, err := decompress(v.codec, v.data, len(records)); err != nil || !bytes.Equal(got.Bytes, records) {
+			t.Errorf("%s: decompression has the error %v, want the records", v.name, err)
+		}
+	}
+}
+
+func TestRecompressedBatchKeepsItsProducerAndTransaction(t *testing.T) {
+	linked := lz4With(produced(None, 50)[HeaderBytes:], lz4Version, 0x40)
+	batch := changed(compressedAs(LZ4, linked), func(h *Header) {
+		h.Attributes |= AttributeTransactional
+		h.Producer, h.ProducerEpoch, h.BaseSequence = 7, 3, 100
+	})
+	c, err := Check(batch, defaultLimits, now)
+	if err != nil || !c.Rewritten || !VerifyCRC(c.Batches) {
+		t.Fatalf("Check: error %v, recompressed = %t; want a recompressed batch with a right checksum", err, c.Rewritten)
+	}
+	if h := c.Header; !h.Transactional() || h.Producer != 7 || h.ProducerEpoch != 3 || h.BaseSequence != 100 {
+		t.Errorf("header of the copy = %+v, want the transaction of producer 7, epoch 3, and sequence 100", h)
 	}
 }
 

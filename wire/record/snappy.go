@@ -60,20 +60,28 @@ func decompressSnappy(src []byte, limit int) (*wire.Buffer, error) {
 		}
 		return decodeSnappy(src, size, func(src []byte) (block, rest []byte, ok bool) { return src, nil, true })
 	}
-	src = src[len(xerialHeader):]
-	total := 0
-	for rest := src; len(rest) > 0; {
+	total, err := xerialBytes(src, limit)
+	if err != nil {
+		return nil, err
+	}
+	return decodeSnappy(src[len(xerialHeader):], total, xerialBlock)
+}
+
+// xerialBytes is like snappyBytes, for all blocks of a xerial stream.
+func xerialBytes(src []byte, limit int) (total int, err error) {
+	for rest := src[len(xerialHeader):]; len(rest) > 0; {
 		block, after, ok := xerialBlock(rest)
 		if !ok {
-			return nil, ErrCompressed
+			return 0, ErrCompressed
 		}
 		size, err := snappyBytes(block, limit-total)
 		if err != nil {
-			return nil, err
+			return 0, err
 		}
-		total, rest = total+size, after
+		total += size
+		rest = after
 	}
-	return decodeSnappy(src, total, xerialBlock)
+	return total, nil
 }
 
 // decodeSnappy decompresses all blocks of src, which next splits off one by one. The parameter "total" is the size of all blocks after
@@ -105,7 +113,11 @@ func snappyBytes(block []byte, limit int) (int, error) {
 	return size, nil
 }
 
+// xerialBlock splits the next block off a stream. Like Java's client, it continues with a stream that follows the first.
 func xerialBlock(b []byte) (block, rest []byte, ok bool) {
+	for isXerial(b) {
+		b = b[len(xerialHeader):]
+	}
 	if len(b) < 4 {
 		return nil, nil, false
 	}
