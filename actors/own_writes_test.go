@@ -38,7 +38,7 @@ func TestReadersSeeRecordsOfOneReplicaBeforeTheProducerIsAnswered(t *testing.T) 
 	})
 }
 
-func TestAcksLeaderOutlastsItsTimeoutAndIsAcknowledgedWhenTheLeadershipEnds(t *testing.T) {
+func TestAcksLeaderOutlastsShortTimeoutAndIsAcknowledgedWhenTheLeadershipEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, crashfs.New())
 		defer c.end()
@@ -52,6 +52,31 @@ func TestAcksLeaderOutlastsItsTimeoutAndIsAcknowledgedWhenTheLeadershipEnds(t *t
 		c.sys.Stop(c.replicaOf(topic))
 		if reply := r.one(t, 0); reply.Err != nil {
 			t.Errorf("reply to acks=1 when the leadership ends = %v, want an acknowledgement, since a retry would be a duplicate", reply.Err)
+		}
+	})
+}
+
+// The answer frees the memory of the request, which producers for other disks need.
+func TestAcksLeaderTimesOutWhileItsDiskHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, crashfs.New())
+		defer c.end()
+		topic := c.topic("events", 1)
+		gate := c.disk.Hold("/data")
+		defer gate.Release()
+		var r replies
+		timeouts := []time.Duration{0, 12 * time.Second}
+		for slot, timeout := range timeouts {
+			batch := recordsOf(1, wire.NoProducer, 0)
+			c.Produce(&wire.Produce{Topic: topic, Acks: wire.AcksLeader, Batches: batch, Done: &r, Slot: slot, Deadline: time.Now().Add(timeout)})
+		}
+		time.Sleep(9 * time.Second)
+		for slot, timeout := range timeouts {
+			r.none(t, slot)
+			time.Sleep(2 * time.Second)
+			if reply := r.one(t, slot); !errors.Is(reply.Err, wire.RequestTimedOut) {
+				t.Errorf("reply to acks=1 with a timeout of %v = %+v, want REQUEST_TIMED_OUT", timeout, reply)
+			}
 		}
 	})
 }

@@ -9,7 +9,7 @@ type Produce struct {
 	Topic     TopicID
 	Partition int32
 	Acks      Acks
-	Deadline  time.Time // when the leader answers RequestTimedOut, if acks=all and the batches are not replicated yet
+	Deadline  time.Time // when the leader answers RequestTimedOut, if the batches still wait for a commit; may be later with acks=1
 
 	// Batches holds one or more whole record batches v2, which the listener has validated with package record.
 	// The leader writes base offset and leader epoch into them, so the sender must not read them after sending.

@@ -10,21 +10,25 @@ import (
 )
 
 // This file has the methods with which a leader answers producers. With acks=all, a batch is parked until the high
-// watermark has passed it, its deadline is reached, or the replica no longer leads. With acks=1, a batch may be parked
-// until the leader has flushed it. The rules are in cluster/replica/parked.go and min_isr.go.
+// watermark has passed it, its deadline is reached, or the replica no longer leads. With acks=1, a batch may likewise
+// be parked until the leader has flushed it. The rules are in cluster/replica/parked.go and min_isr.go.
 
 // settle answers a produce request, or parks it until it may be answered. The argument "end" is the offset after the request's batch.
 // The caller has performed the effects of the append, so readers see a new high watermark before the producer gets its answer.
 func (r *replicaActor) settle(m *produceMsg, end wire.Offset) {
 	switch {
 	case r.leader.AwaitsFlush(m.Acks, end):
-		r.flushing.Add(end, time.Time{}, m) // as in Kafka, the timeout of a request applies only to acks=all
+		r.park(&r.flushing, m, end, replica.FlushDeadline(m.Deadline, r.sys.Now()))
 	case m.Acks != wire.AcksAll || planted.AckBeforeISR || end <= r.leader.HighWatermark():
 		r.acknowledge(m)
 	default:
-		r.parked.Add(end, m.Deadline, m)
-		r.deadline.Set(m.Deadline)
+		r.park(&r.parked, m, end, m.Deadline)
 	}
+}
+
+func (r *replicaActor) park(waiting *replica.Parked[*produceMsg], m *produceMsg, end wire.Offset, deadline time.Time) {
+	waiting.Add(end, deadline, m)
+	r.deadline.Set(deadline)
 }
 
 func (r *replicaActor) acknowledge(m *produceMsg) {
@@ -51,7 +55,13 @@ func (r *replicaActor) acknowledgeUpTo(waiting *replica.Parked[*produceMsg], off
 
 func (r *replicaActor) onDeadline() {
 	r.deadline.Rang()
-	expired, next := r.parked.Expire(r.sys.Now())
+	r.expire(&r.parked)
+	r.expire(&r.flushing)
+}
+
+// expire answers the waiting producers whose deadline has passed, and sets the alarm for the others.
+func (r *replicaActor) expire(waiting *replica.Parked[*produceMsg]) {
+	expired, next := waiting.Expire(r.sys.Now())
 	for _, m := range expired {
 		m.answer(refused(wire.RequestTimedOut, wire.NoHint))
 	}

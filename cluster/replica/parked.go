@@ -6,6 +6,16 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
+// minFlushWait is the time after which a disk counts as hanging: see storage.OverdueAfter.
+const minFlushWait = 10 * time.Second
+
+// FlushDeadline returns the deadline of a batch with acks=1 that begins to wait for the leader's fsync. Kafka ignores the timeout of
+// such a request, so a short timeout must not fail it. But without a deadline, the batches for one hanging disk would keep the
+// memory that all producers of the broker share.
+func FlushDeadline(requested, now time.Time) time.Time {
+	return now.Add(max(requested.Sub(now), minFlushWait))
+}
+
 // Parked holds produce requests. Each request waits until the high watermark, or the flushed offset, reaches an offset. The requests are
 // sorted by these offsets. T is what the actor needs to answer a request. Fetches wait in wire.Parking.
 type Parked[T any] struct {
