@@ -32,10 +32,10 @@ type renderer struct {
 	showsKey bool
 	schemas  schema.Decoder
 	filters  []jsonl.Filter
-	// keepsUndecodable lets undecodable values pass the filters. A group would otherwise commit matching records without
-	// writing them while the registry is down.
-	keepsUndecodable bool
-	stderr           io.Writer
+	// keepsDoubtful lets values pass the filters that cannot be decoded, or that match only as text. A group would otherwise
+	// commit matching records without writing them, for example while the registry is down.
+	keepsDoubtful bool
+	stderr        io.Writer
 
 	compared   int64          // number of values that the filters have seen
 	unseen     []jsonl.Filter // filters whose field no value has had
@@ -51,7 +51,7 @@ type renderer struct {
 // renderer returns the renderer for the flags.
 func (f *consumeFlags) renderer(cmd *cobra.Command, std streams) (_ *renderer, err error) {
 	r := &renderer{
-		showsKey: f.json || strings.Contains(f.format, "%k"), keepsUndecodable: f.group != "", stderr: std.err,
+		showsKey: f.json || strings.Contains(f.format, "%k"), keepsDoubtful: f.group != "", stderr: std.err,
 	}
 	switch {
 	case f.json && f.format != "":
@@ -178,7 +178,7 @@ func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl
 		if ctx.Err() == nil {
 			r.uncompared.add(value.Error)
 		}
-		return r.keepsUndecodable
+		return r.keepsDoubtful
 	case value.Bytes == nil:
 		return false // a tombstone has no fields
 	case value.JSON == nil && !json.Valid(value.Bytes):
@@ -189,7 +189,7 @@ func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl
 		}
 		r.report(rec, cause)
 		r.uncompared.add(cause)
-		return value.Error != "" && r.keepsUndecodable
+		return value.Error != "" && r.keepsDoubtful
 	}
 	document := partText(value)
 	r.compared++
@@ -202,7 +202,10 @@ func (r *renderer) matches(ctx context.Context, rec *client.Record, value *jsonl
 			return false // whatever the other filters say
 		}
 		cause = cmp.Or(cause, err)
-		passes = passes && (match || r.keepsUndecodable && errors.Is(err, jsonl.ErrUndecoded))
+		if err != nil && r.keepsDoubtful {
+			match = errors.Is(err, jsonl.ErrUndecoded) || filter.MatchesAsText(document)
+		}
+		passes = passes && match
 	}
 	if cause != nil {
 		r.report(rec, cause.Error())

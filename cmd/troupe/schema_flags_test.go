@@ -128,6 +128,15 @@ func TestGroupDoesNotCommitMessageOfUnknownTypeUnseen(t *testing.T) {
 	checkValues(t, bootstrap, file+" --where=body.id=7 --group=g", event)
 }
 
+func TestGroupDoesNotCommitValueUnseenThatMatchesAsText(t *testing.T) {
+	slow.Test(t)
+	const late, early = `{"at":"2026-01-31T12:00:00"}`, `{"at":"2026-01-31T08:00:00"}`
+	bootstrap := brokerWithTopic(t)
+	must(t, early+"\n"+late, "produce", "t", bootstrap)
+	checkValues(t, bootstrap, "--where=at>=2026-01-31T09:00:00Z", "")
+	checkValues(t, bootstrap, "--where=at>=2026-01-31T09:00:00Z --group=g", late)
+}
+
 func TestLastLineNamesRegistryThatIsDown(t *testing.T) {
 	slow.Test(t)
 	bootstrap := brokerWithTopic(t)

@@ -104,14 +104,32 @@ func (f Filter) Match(document []byte) (bool, error) {
 		return f.operator == "!=", nil
 	case err != nil:
 		return false, fmt.Errorf("the field %s cannot be compared with %s: %w", f.field, f.constant, err)
-	case f.operator == "!=":
-		return order != 0, nil
-	case order < 0:
-		return f.operator[0] == '<', nil
-	case order > 0:
-		return f.operator[0] == '>', nil
 	}
-	return strings.HasSuffix(f.operator, "="), nil
+	return f.accepts(order), nil
+}
+
+// MatchesAsText is for a document for which Match has no answer. It reports whether the field meets the condition byte by byte,
+// which is often right: for example, if a time without a zone is in UTC.
+func (f Filter) MatchesAsText(document []byte) bool {
+	value := gjson.GetBytes(document, f.path)
+	isNoTime := f.moment.kind != noMoment && !strings.ContainsAny(value.Str, "0123456789") // such as "never"
+	if f.orders() && (f.numeric || value.Type != gjson.String || isNoTime) {
+		return false
+	}
+	return f.accepts(strings.Compare(value.String(), f.constant))
+}
+
+// accepts reports whether the operator holds for a value with this order to the constant.
+func (f Filter) accepts(order int) bool {
+	switch {
+	case f.operator == "!=":
+		return order != 0
+	case order < 0:
+		return f.operator[0] == '<'
+	case order > 0:
+		return f.operator[0] == '>'
+	}
+	return strings.HasSuffix(f.operator, "=")
 }
 
 func (f Filter) orders() bool { return strings.ContainsAny(f.operator, "<>") }

@@ -102,6 +102,34 @@ func TestFilterAnswersIfAllReadingsAgree(t *testing.T) {
 	}
 }
 
+func TestValueThatCannotBeComparedMayMatchAsText(t *testing.T) {
+	for _, c := range []struct {
+		value, condition string
+		want             bool
+	}{
+		{`"2026-01-31T12:00:00"`, `>=2026-01-31T09:00:00Z`, true},
+		{`"2026-01-31T08:00:00"`, `>=2026-01-31T09:00:00Z`, false},
+		{`"2027"`, `>=2026-01-31`, true},
+		{`"2026/02/11"`, `>=2026-01-31`, true},
+		{`"never"`, `>=2026-01-31`, false},
+		{`"ab"`, `>=7d`, true},
+		{`"many"`, `>5`, false},
+		{`{"code":500}`, `!=500`, true},
+		{`["x"]`, `=x`, false},
+		{`["x"]`, `>A`, false},
+		{`7`, `>5s`, false},
+	} {
+		document := []byte(`{"x":` + c.value + `}`)
+		f, err := ParseFilter("x"+c.condition, time.Time{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.Match(document); err == nil || f.MatchesAsText(document) != c.want {
+			t.Errorf("filter x%s for %s: Match has the error %v; want an error, and MatchesAsText = %t", c.condition, c.value, err, c.want)
+		}
+	}
+}
+
 func TestFilterComparesTimesWithZoneNames(t *testing.T) {
 	texts := []string{
 		"2026-02-11 08:00:00 UTC", "2026-02-11 08:00:00.000 GMT", "2026-02-11T08:00Z[UTC]", "2026-02-11t08:00:00z",
