@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	mirrorsource "github.com/troupe-mq/troupe/cluster/source"
 	"github.com/troupe-mq/troupe/cmd/config"
@@ -20,6 +22,26 @@ import (
 
 // briefly is enough time for an answer if the machine is idle.
 const briefly = 200 * time.Millisecond
+
+func TestStartingBrokerResetsKafkaClientsBelowTLS(t *testing.T) {
+	a, n := newAuthority(t), &Node{open: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
+	useTLS, _ := serveTLS(t, a.listener("none"), n.log)
+	_, address := startMux(t, func(m *mux) {
+		useTLS(m)
+		m.kafka = n.serveKafka
+	})
+	for id, want := range map[string]error{"app": syscall.ECONNRESET, wire.MirrorClientID: kerr.BrokerNotAvailable} {
+		c, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID(id), kgo.RequestRetries(0),
+			kgo.DialTLSConfig(a.client("")), kgo.SASL(scram.Auth{User: "alice", Pass: "secret"}.AsSha512Mechanism()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Ping(t.Context()); !errors.Is(err, want) {
+			t.Errorf("error of the client %s = %v, want %v", id, err, want)
+		}
+		c.Close()
+	}
+}
 
 func TestStartingBrokerReturnsErrorToClients(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
