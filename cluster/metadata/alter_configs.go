@@ -95,11 +95,8 @@ func (a *alteration) alter(m wire.AlterConfigs) (Record, error) {
 		}
 		named[change.Name] = true
 		if change.Op == wire.OpDelete {
-			remove, err := a.remove(res, change.Name)
-			if err != nil {
-				return nil, err
-			}
-			if remove {
+			// A key that is unknown or not set causes no error, because Kafka's tools remove every key that they may have set before.
+			if _, isSet := setting(res.settings, change.Name); isSet {
 				unset = append(unset, change.Name)
 			}
 			continue
@@ -195,13 +192,14 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 		if t == nil {
 			return resource{}, wire.Errorf(wire.UnknownTopicOrPartition, "topic %s does not exist", res.Name)
 		}
+		src := a.sources().of(t.defaults)
 		return resource{
 			settings: t.configs, topic: t, lookup: settings.LookupTopicKey,
 			allowed: func(*settings.Key) error { return nil },
 			unknown: settings.UnknownTopicKey,
 			validate: func(next []Setting, changed func(string) bool) error {
-				return cmp.Or(t.checkCopiedSettings(next), a.img.checkOwnedSettings(t, next), validateCompactionLags(next, a.sources(), changed),
-					a.img.validateTiering(t.name, t.configs, next, a.sources()), a.img.validateSchemaSettings(t.configs, next))
+				return cmp.Or(t.checkCopiedSettings(next), a.img.checkOwnedSettings(t, next), validateCompactionLags(next, src, changed),
+					a.img.validateTiering(t.name, t.configs, next, src), a.img.validateSchemaSettings(t.configs, next))
 			},
 		}, nil
 	case wire.ConfigGroup:
@@ -244,16 +242,6 @@ func dynamic(allBrokers bool) func(*settings.Key) error {
 	}
 }
 
-// remove reports whether a configuration is set, and so has to be removed. A key that is unknown or not set causes no
-// error. The reason is that Kafka's tools remove every key that they may have set before.
-func (a *alteration) remove(res resource, name string) (bool, error) {
-	_, isSet := setting(res.settings, name)
-	if key, known := res.lookup(name); isSet && known && name == settings.KeyDurability {
-		return true, fixedDurability(res, a.inherited(key))
-	}
-	return isSet, nil
-}
-
 // value returns the value that a key has after the change. The change sets the key, adds items to the key's list, or
 // removes items from that list.
 func (a *alteration) value(res resource, key *settings.Key, change wire.ConfigChange) (string, error) {
@@ -294,8 +282,12 @@ func fixedDurability(res resource, value string) error {
 }
 
 // inherited returns the value that a key has when the resource does not set it.
-func (a *alteration) inherited(key *settings.Key) string {
-	v, _ := a.sources().inForce(key, nil)
+func (a *alteration) inherited(res resource, key *settings.Key) string {
+	src := a.sources()
+	if res.topic != nil {
+		src = src.of(res.topic.defaults)
+	}
+	v, _ := src.inForce(key, nil)
 	return v.value
 }
 
@@ -305,7 +297,7 @@ func (a *alteration) sources() sources { return a.img.sources(a.static) }
 func (a *alteration) changedList(res resource, key *settings.Key, change wire.ConfigChange) string {
 	current, own := setting(res.settings, key.Name)
 	if !own {
-		current = a.inherited(key)
+		current = a.inherited(res, key)
 	}
 	items := settings.SplitList(current)
 	for _, item := range settings.SplitList(*change.Value) {
@@ -327,17 +319,22 @@ func (a *alteration) followMinISR() []Record {
 	}
 	defaults := defaultsFrom(sources{cluster: a.nextCluster})
 	var changes []PartitionChange
-	var rising []TopicNumber
+	var rising []*topic
+	changesCluster := !slices.Equal(a.nextCluster, a.img.clusterConfigs)
 	for t := range a.img.topics.all() {
+		configs, changed := a.nextTopics[t.number]
+		if !changed && !changesCluster {
+			continue
+		}
 		next := *t
-		if configs, changed := a.nextTopics[t.number]; changed {
+		if changed {
 			next.configs = configs
 		}
 		if defaults.with(&next).MinISR != a.img.minISR(t) {
 			changes = append(changes, t.clearELRs()...)
 		}
-		if a.img.hasMinISRDefaults() && t.risesUnnoticed(next.configs, a.nextCluster) {
-			rising = append(rising, t.number)
+		if a.img.hasTopicDefaults() && t.risesUnnoticed(next.configs, a.nextCluster) {
+			rising = append(rising, t)
 		}
 	}
 	return append(partitionsChanged(changes), minISRRaised(rising)...)

@@ -94,8 +94,8 @@ func TestDurabilityIsFixedWhenATopicIsCreated(t *testing.T) {
 		t.Error("after a change of the default: durability of the existing topic = fsync, want replicated")
 	}
 	e := entryOf(t, later.TopicConfigEntries("t"), "durability")
-	if *e.Value != "replicated" || e.Source != wire.SourceDynamicTopic || !e.ReadOnly {
-		t.Errorf("after a change of the default: durability = %+v, want replicated as a read-only setting of the topic", e)
+	if *e.Value != "replicated" || e.Source != wire.SourceDefault || !e.ReadOnly {
+		t.Errorf("after a change of the default: durability = %+v, want replicated as a read-only default of the topic", e)
 	}
 	e = entryOf(t, c.img.Local(1, c.env.Static).TopicConfigEntries("t"), "durability")
 	if *e.Value != "replicated" || e.Source != wire.SourceStaticBroker {

@@ -90,8 +90,10 @@ func (r *TopicCreated) apply(d *draft) error {
 		return mismatch("topic id %s is in use", r.ID)
 	case !slices.IsSortedFunc(r.Configs, func(a, b Setting) int { return cmp.Compare(a.Key, b.Key) }):
 		return mismatch("the configurations of topic %q are not sorted", r.Name)
+	case !orderedSettings(r.Defaults.Kept):
+		return mismatch("the defaults of topic %q are not sorted", r.Name)
 	}
-	t := &topic{number: r.Topic, id: r.ID, name: r.Name, replicated: r.Replicated, minISR: r.MinISR, configs: r.Configs}
+	t := &topic{number: r.Topic, id: r.ID, name: r.Name, replicated: r.Replicated, defaults: r.Defaults, configs: r.Configs}
 	added, err := d.newPartitions(t, r.Partitions)
 	if err != nil {
 		return err

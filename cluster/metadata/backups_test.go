@@ -176,8 +176,11 @@ func TestRestoreBringsSettingsAndKeepsInheritedRetention(t *testing.T) {
 	own[0].Set[0].Credential.Salt = []byte("own salt")
 	c.do(AlterCredentials{Users: own, Secret: someSecret})
 	id := c.restore(BeginRestore{Cluster: "old", Backup: "b", Configs: []Setting{{"segment.ms", "7"}}})
-	if got, want := c.img.topicByID(id).configs, []Setting{{"retention.ms", "-1"}, {"segment.ms", "7"}}; !slices.Equal(got, want) {
+	if got, want := c.img.topicByID(id).configs, []Setting{{"segment.ms", "7"}}; !slices.Equal(got, want) {
 		t.Errorf("settings of the topic = %v, want %v", got, want)
+	}
+	if got, want := c.img.topicByID(id).defaults.Kept, []Setting{{"retention.ms", "-1"}}; !slices.Equal(got, want) {
+		t.Errorf("defaults of the topic = %v, want %v", got, want)
 	}
 	if retention, _ := setting(c.img.clusterConfigs, "log.retention.ms"); retention != "5" || !c.img.acls.Has(readOrders) || c.img.quotas.Len() != 1 {
 		t.Errorf("log.retention.ms = %q, with %d ACLs and %d quotas; want 5, 1 and 1", retention, c.img.acls.Len(), c.img.quotas.Len())

@@ -96,7 +96,7 @@ func everyCommand() []struct {
 		{ForgetTiers{[]DroppedTier{{tp[0], 5}}}, nil},
 		{CreateMirror{someMirror.MirrorConfig, someMirror.Login, "source", 1 << 63, true}, err},
 		{ChangeMirror{wire.ChangeMirror{Name: "old", Action: wire.MirrorRestart, Topics: []string{"t"}, Partitions: []int32{1}, Offset: 2, DeleteTopics: true}}, err},
-		{SyncMirror{MirrorVersion{1, 2}, []SourceTopic{{"t", id, []Setting{{"k", "v"}}, []SourcePartition{{3, 4}}}}}, errs},
+		{SyncMirror{MirrorVersion{1, 2}, []SourceTopic{{"t", id, []Setting{{"k", "v"}}, []SourcePartition{{3, 4}}, []string{"k"}}}}, errs},
 		{InterruptMirror{[]Interruption{{tp[0], 1, 2, mirror.Stop{Why: "why", Differs: true, From: 4, Unreadable: true}, 3, wire.OffsetRange{Start: 5, End: 6}}}}, nil},
 		{MarkMirror{MirrorVersion{1, 2}, []mirror.Reached{{TopicPartition: tp[0], LeaderEpoch: 3, Mark: someMirrored.Partitions[0].CaughtUp}}, true}, err},
 		{CopyAccess{MirrorVersion{1, 2}, []wire.ACL{readOrders}, []wire.QuotaEntry{{

@@ -88,11 +88,9 @@ func topicEntries(t *topic, src sources) []wire.ConfigEntry {
 	entries := make([]wire.ConfigEntry, 0, len(keys))
 	for i := range keys {
 		k := &keys[i]
-		switch e := src.entry(k, t.configs, false); {
+		switch e := src.of(t.defaults).entry(k, t.configs, false); {
 		case k.Name == settings.KeyDurability:
 			entries = append(entries, durabilityEntry(e, t))
-		case k.Name == settings.KeyMinISR:
-			entries = append(entries, minISREntry(e, t))
 		case !k.Unset || e.Value != nil:
 			entries = append(entries, e)
 		}
@@ -100,30 +98,27 @@ func topicEntries(t *topic, src sources) []wire.ConfigEntry {
 	return entries
 }
 
-// minISREntry returns the entry with the topic's default in place of the key's, which is the last synonym.
-func minISREntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
-	if t.minISR == MinISRTwo {
-		e.Synonyms[len(e.Synonyms)-1].Value = new("2")
-		e.Value = e.Synonyms[0].Value
-	}
-	return e
-}
-
-// durabilityEntry returns the entry with the durability that the topic was created with. The default may have changed since.
+// durabilityEntry returns the entry with the durability that the topic was created with. If the brokers have another one now, that
+// durability is a default of the topic.
 func durabilityEntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
 	e.ReadOnly = true
-	value := "fsync"
-	if t.replicated {
-		value = "replicated"
-	}
+	value := t.durability()
 	if *e.Value == value {
 		return e
 	}
-	e.Value, e.Source = &value, wire.SourceDynamicTopic
-	e.Synonyms = slices.Insert(e.Synonyms, 0, wire.ConfigSynonym{
-		Name: e.Name, Value: &value, Source: wire.SourceDynamicTopic,
-	})
+	if e.Source != wire.SourceDynamicTopic {
+		e.Source = wire.SourceDefault
+	}
+	e.Value, e.Synonyms = &value, []wire.ConfigSynonym{{Name: e.Name, Value: &value, Source: e.Source}}
 	return e
+}
+
+// durability returns the value of that key, which was fixed when the topic was created.
+func (t *topic) durability() string {
+	if t.replicated {
+		return "replicated"
+	}
+	return "fsync"
 }
 
 // entry returns the entry of one key: the value in force, and the values of all its synonyms.

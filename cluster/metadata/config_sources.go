@@ -11,15 +11,22 @@ import (
 
 // A configuration can be set in several sources. The first source that has a value wins:
 //
-//	topic or group  ->  this broker  ->  all brokers  ->  static configuration of this broker  ->  default
+//	topic or group  ->  kept by the topic  ->  this broker  ->  all brokers  ->  static configuration of this broker  ->  default
 //
-// The metadata log has the first three sources. If a source has values for several synonyms of a key, the first synonym wins.
+// The metadata log has the first four sources. If a source has values for several synonyms of a key, the first synonym wins.
 
 // sources has the settings that apply where a topic or group sets no value of its own.
 type sources struct {
 	broker  []Setting         // dynamic settings of this broker
 	cluster []Setting         // dynamic settings of all brokers
 	static  map[string]string // configuration that this broker was started with
+	topic   Defaults          // zero unless the sources are those of one topic
+}
+
+// of returns the sources of a topic with the given defaults.
+func (src sources) of(defaults Defaults) sources {
+	src.topic = defaults
+	return src
 }
 
 // sources returns the dynamic settings that apply to all brokers, and the given static configuration of one broker. The static
@@ -73,6 +80,10 @@ func (src sources) all(k *settings.Key, own []Setting) iter.Seq[value] {
 		if v, ok := setting(own, k.Name); ok && !yield(value{name: k.Name, value: v, source: wire.SourceDynamicTopic}) {
 			return
 		}
+		if v, ok := setting(src.topic.Kept, k.Name); ok { // no request removes this value, so the other sources never apply
+			yield(value{name: k.Name, value: v, source: wire.SourceDefault})
+			return
+		}
 		for _, level := range []struct {
 			source wire.ConfigSource
 			get    func(name string) (string, bool)
@@ -90,12 +101,16 @@ func (src sources) all(k *settings.Key, own []Setting) iter.Seq[value] {
 				}
 			}
 		}
-		yieldDefault(k, yield)
+		src.yieldDefault(k, yield)
 	}
 }
 
-// yieldDefault yields the default of the first synonym that has a default, or else the default of the key itself.
-func yieldDefault(k *settings.Key, yield func(value) bool) {
+// yieldDefault yields the default of the topic, or that of the first synonym that has one, or else that of the key itself.
+func (src sources) yieldDefault(k *settings.Key, yield func(value) bool) {
+	if k.Name == settings.KeyMinISR && src.topic.MinISR == MinISRTwo {
+		yield(value{name: k.Name, value: "2", source: wire.SourceDefault})
+		return
+	}
 	for _, s := range k.Synonyms {
 		if b, known := settings.LookupBrokerKey(s.Name); known && !b.Unset {
 			yield(value{s.Name, b.Default, wire.SourceDefault, s.Factor})

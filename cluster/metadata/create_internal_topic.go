@@ -111,7 +111,7 @@ func (d *creation) createInternal(name string, id wire.TopicID) (*TopicCreated, 
 	if minISR != MinISRPending { // otherwise GrowInternalTopics adds the setting later
 		configs = changedSettings(configs, keys.minISRSetting(factor, src), nil)
 	}
-	return d.topic(name, id, configs, assignment, minISR), nil
+	return d.topic(name, id, configs, assignment, Defaults{MinISR: minISR}), nil
 }
 
 // needed returns the settings without which the internal topic could lose records, sorted by key.

@@ -62,7 +62,7 @@ func (c CreateTopics) Decide(img *Image, env Env) Decision {
 			reply[i].Err = err
 			continue
 		}
-		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated, minISR: rec.MinISR},
+		reply[i] = d.answer(&topic{id: rec.ID, name: rec.Name, configs: rec.Configs, replicated: rec.Replicated, defaults: rec.Defaults},
 			len(rec.Partitions), len(rec.Partitions[0].Replicas))
 		d.records = append(d.records, rec)
 		if len(t.Assignment) > 0 && !wire.IsInternalTopic(t.Name) {
@@ -132,7 +132,7 @@ func (d *creation) create(t wire.NewTopic, id wire.TopicID) (*TopicCreated, erro
 	} else if assignment, err = d.assignReplicas(t); err != nil {
 		return nil, err
 	}
-	return d.topic(t.Name, id, configs, assignment, d.minISRDefault(t, len(assignment[0]))), nil
+	return d.topic(t.Name, id, configs, assignment, Defaults{MinISR: d.minISRDefault(t, len(assignment[0]))}), nil
 }
 
 // minISRDefault returns the default of a requested topic. If a client or an operator has chosen the number of replicas, the
@@ -147,10 +147,12 @@ func (d *creation) minISRDefault(t wire.NewTopic, replicas int) MinISRDefault {
 
 // topic returns the record of a new topic. The name and the configs must be valid, and the configs sorted by key. If id is
 // zero or in use, the topic gets another id.
-func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID, minISR MinISRDefault) *TopicCreated {
-	if minISR != MinISROne && !d.img.hasMinISRDefaults() {
-		configs, minISR = d.img.withOwnMinISR(configs), MinISROne
+func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID, defaults Defaults) *TopicCreated {
+	if !d.img.hasTopicDefaults() {
+		configs, defaults = d.img.asSettings(defaults, configs), Defaults{}
 	}
+	durability := topicValue(settings.KeyDurability, configs, d.sources().of(defaults)).value
+	defaults.Kept = changedSettings(defaults.Kept, nil, []string{settings.KeyDurability}) // the field Replicated keeps it
 	if id.IsZero() || d.img.topicByID(id) != nil {
 		id = d.env.NewTopicID()
 	}
@@ -158,10 +160,10 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 		Topic:      d.next,
 		ID:         id,
 		Name:       name,
-		Replicated: topicValue(settings.KeyDurability, configs, d.sources()).value == "replicated",
+		Replicated: durability == "replicated",
 		Configs:    configs,
 		Partitions: d.img.newPartitions(d.next, 0, assignment),
-		MinISR:     minISR,
+		Defaults:   defaults,
 	}
 	d.next++
 	d.room -= len(assignment)
@@ -175,7 +177,7 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 }
 
 // withOwnMinISR adds min.insync.replicas=2 to the settings of a topic, unless they or those of the cluster have the key. The
-// setting stands in for MinISRTwo before versionMinISRDefaults.
+// setting stands in for MinISRTwo before versionTopicDefaults.
 func (img *Image) withOwnMinISR(configs []Setting) []Setting {
 	if setsMinISR(configs, img.clusterConfigs) {
 		return configs
@@ -246,7 +248,7 @@ func (img *Image) defaultReplicationFactor(src sources) int {
 // factorUpTo returns the wanted replication factor, or a lower one if the cluster has too few brokers.
 func (img *Image) factorUpTo(wanted int) int {
 	factor := max(1, min(wanted, img.Hosts()))
-	if !img.hasMinISRDefaults() && img.usableBrokers() < 2 {
+	if !img.hasTopicDefaults() && img.usableBrokers() < 2 {
 		// With more replicas, the topic would get min.insync.replicas=2 at once, and accept no records.
 		return min(factor, replicasForTwo-1)
 	}

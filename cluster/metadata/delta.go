@@ -26,7 +26,7 @@ type TopicDelta struct {
 	Name       string
 	Created    bool
 	Deleted    bool
-	Configured bool    // whether the topic's own settings changed, its MinISRDefault, or its state as a mirrored topic
+	Configured bool    // whether the topic's own settings changed, its defaults, or its state as a mirrored topic
 	Partitions []int32 // partitions with a new state, ascending: all if Created, none if Deleted
 }
 
@@ -78,7 +78,8 @@ func diffTopic(before, after *topic) TopicDelta {
 	if before == nil {
 		before = &topic{}
 	} else {
-		d.Configured = !slices.Equal(before.configs, after.configs) || before.minISR != after.minISR || before.mirrorState() != after.mirrorState()
+		d.Configured = !slices.Equal(before.configs, after.configs) || !before.defaults.equal(after.defaults) ||
+			before.mirrorState() != after.mirrorState()
 	}
 	for i, c := range after.chunks {
 		var known []state

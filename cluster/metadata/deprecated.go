@@ -185,7 +185,7 @@ func (*Image) CopiesAccess(m *mirror.Mirror) bool { return m.CopiesAccess() }
 //
 // Deprecated: The answer to a restore has a note for such a topic.
 func (l *Local) RestoresUntiered(saved *SavedTopic, override []Setting) bool {
-	_, untiered := l.restoredSettings(saved, override, l.sources())
+	_, _, untiered := l.restoredSettings(saved, override, l.sources())
 	return untiered
 }
 

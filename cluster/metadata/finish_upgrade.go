@@ -33,7 +33,7 @@ func (c FinishUpgrade) Decide(img *Image, _ Env) Decision {
 		return Decision{Reply: progress}
 	}
 	records := []Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: common}}
-	if level < versionMinISRDefaults && common >= versionMinISRDefaults {
+	if level < versionTopicDefaults && common >= versionTopicDefaults {
 		records = append(records, img.firstMinISRDefaults()...)
 	}
 	return Decision{Records: records, Reply: progress}

@@ -99,7 +99,7 @@ func (img *Image) abandonGoneTargets(r *rules, p *partition, factor int) bool {
 func (img *Image) secureInternalTopics(env Env) []Record {
 	src := img.sources(env.Static)
 	alter := AlterConfigs{}
-	var rising []TopicNumber
+	var rising []*topic
 	for _, name := range img.growingTopics() {
 		t := img.topicByName(name)
 		if t == nil || setsMinISR(t.configs, img.clusterConfigs) {
@@ -111,7 +111,7 @@ func (img *Image) secureInternalTopics(env Env) []Record {
 			whole = whole && len(p.replicas) >= replicasForTwo && p.adding|p.removing == 0 && p.isr.size() >= 2
 		}
 		own := internalTopicKeys[name].minISRSetting(replicas, src)
-		if !img.hasMinISRDefaults() {
+		if !img.hasTopicDefaults() {
 			own = img.withOwnMinISR(own)
 		}
 		switch {
@@ -121,8 +121,8 @@ func (img *Image) secureInternalTopics(env Env) []Record {
 				Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: name},
 				Changes:  []wire.ConfigChange{{Name: own[0].Key, Value: &own[0].Value}},
 			})
-		case t.minISR != MinISRTwo: // the topic has grown before the upgrade was finished
-			rising = append(rising, t.number)
+		case t.defaults.MinISR != MinISRTwo: // the topic has grown before the upgrade was finished
+			rising = append(rising, t)
 		}
 	}
 	return append(alter.Decide(img, env).Records, minISRRaised(rising)...)

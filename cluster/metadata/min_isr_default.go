@@ -15,10 +15,6 @@ import (
 //
 // Kafka: the default is 1. Then the leader can acknowledge records that no other replica has.
 
-// versionMinISRDefaults is the first metadata version in which a topic has a MinISRDefault. Older brokers would use the value 1,
-// so in earlier versions a new topic gets the value 2 as its own setting.
-const versionMinISRDefaults = 9
-
 // MinISRDefault is a topic's default of min.insync.replicas.
 type MinISRDefault uint8
 
@@ -48,8 +44,6 @@ func (img *Image) postponed(d MinISRDefault, replicas int) MinISRDefault {
 	}
 	return d
 }
-
-func (img *Image) hasMinISRDefaults() bool { return img.metadataVersion() >= versionMinISRDefaults }
 
 // setsMinISR reports whether the settings of a topic or those of the cluster have min.insync.replicas.
 func setsMinISR(own, cluster []Setting) bool {
@@ -86,14 +80,14 @@ func (t *topic) allAfter(changes []PartitionChange, holds func(p *partition) boo
 func hasReplicasForTwo(p *partition) bool { return p.settled() >= replicasForTwo }
 
 // risesWith reports whether the default of the topic becomes 2 with these changes of its partitions. A topic from before
-// versionMinISRDefaults can have three replicas and the default 1. So only another number of replicas raises that default.
+// versionTopicDefaults can have three replicas and the default 1. So only another number of replicas raises that default.
 func (t *topic) risesWith(changes []PartitionChange) bool {
 	resizes := func(c PartitionChange) bool {
 		before, _ := t.partition(c.Partition)
 		after := before.after(&c)
 		return after.settled() != before.settled()
 	}
-	switch t.minISR {
+	switch t.defaults.MinISR {
 	case MinISROne:
 		return slices.ContainsFunc(changes, resizes) && t.allAfter(changes, hasReplicasForTwo)
 	case MinISRPending:
@@ -106,24 +100,24 @@ func (t *topic) risesWith(changes []PartitionChange) bool {
 // risesUnnoticed reports whether the default of a topic with the given settings can become 2 without any effect, because the
 // settings override it. The default must rise then, so that a later removal of the settings does not leave 1.
 func (t *topic) risesUnnoticed(own, cluster []Setting) bool {
-	return t.minISR == MinISROne && setsMinISR(own, cluster) && t.allAfter(nil, hasReplicasForTwo)
+	return t.defaults.MinISR == MinISROne && setsMinISR(own, cluster) && t.allAfter(nil, hasReplicasForTwo)
 }
 
 // replicasChanged is partitionsChanged for commands that complete reassignments or extend ISRs. It adds the record that raises
 // the defaults of their topics, so that no image has the new replicas with the old default.
 func (img *Image) replicasChanged(changes []PartitionChange) []Record {
 	records := partitionsChanged(changes) // sorts the changes
-	if !img.hasMinISRDefaults() {
+	if !img.hasTopicDefaults() {
 		return records
 	}
-	var rising []TopicNumber
+	var rising []*topic
 	for len(changes) > 0 {
 		end := 1
 		for end < len(changes) && changes[end].Topic == changes[0].Topic {
 			end++
 		}
-		if img.topic(changes[0].Topic).risesWith(changes[:end]) {
-			rising = append(rising, changes[0].Topic)
+		if t := img.topic(changes[0].Topic); t.risesWith(changes[:end]) {
+			rising = append(rising, t)
 		}
 		changes = changes[end:]
 	}
@@ -133,44 +127,26 @@ func (img *Image) replicasChanged(changes []PartitionChange) []Record {
 // firstMinISRDefaults returns the records with which an upgrade gives the existing topics their defaults. The value in force
 // stays the same for each topic.
 func (img *Image) firstMinISRDefaults() []Record {
-	var rising []TopicNumber
+	var rising []*topic
 	for t := range img.topics.all() {
 		if t.risesUnnoticed(t.configs, img.clusterConfigs) {
-			rising = append(rising, t.number)
+			rising = append(rising, t)
 		}
 	}
 	return minISRRaised(rising)
 }
 
-// minISRRaised returns a record for the topics, which it sorts. Without topics, it returns no record.
-func minISRRaised(topics []TopicNumber) []Record {
+// minISRRaised returns the record that gives topics the default MinISRTwo, or no record without topics. It sorts the topics.
+func minISRRaised(topics []*topic) []Record {
 	if len(topics) == 0 {
 		return nil
 	}
-	slices.Sort(topics)
-	return []Record{&MinISRRaised{Topics: topics}}
-}
-
-// MinISRRaised gives topics the default MinISRTwo.
-type MinISRRaised struct {
-	Topics []TopicNumber // ascending
-}
-
-func (*MinISRRaised) kind() Kind { return KindMinISRRaised }
-
-func (r *MinISRRaised) fields(f *codec) { numbers(f, &r.Topics) }
-
-func (r *MinISRRaised) apply(d *draft) error {
-	raised := make([]*topic, len(r.Topics))
-	for i, number := range r.Topics {
-		old := d.topic(number)
-		if old == nil || i > 0 && number <= r.Topics[i-1] {
-			return mismatch("cannot raise min.insync.replicas of topic %d, which does not exist or is out of order", number)
-		}
-		t := *old
-		t.minISR = MinISRTwo
-		raised[i] = &t
+	slices.SortFunc(topics, func(a, b *topic) int { return cmp.Compare(a.number, b.number) })
+	// A restore keeps the value 1 only for a topic with fewer than three replicas.
+	isOne := func(s Setting) bool { return s == Setting{settings.KeyMinISR, "1"} }
+	changes := make([]DefaultsChange, len(topics))
+	for i, t := range topics {
+		changes[i] = DefaultsChange{t.number, Defaults{Kept: settingsWithout(t.defaults.Kept, isOne), MinISR: MinISRTwo}}
 	}
-	d.topics = d.topics.replaced(raised, func(a, b *topic) int { return cmp.Compare(a.number, b.number) })
-	return nil
+	return []Record{&DefaultsChanged{Changes: changes}}
 }

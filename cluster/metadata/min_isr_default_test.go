@@ -55,8 +55,8 @@ func (c *cluster) restoreFrom(old *cluster) wire.TopicID {
 	return id
 }
 
-func (c *cluster) beforeMinISRDefaults() *cluster {
-	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionMinISRDefaults - 1}})
+func (c *cluster) beforeTopicDefaults() *cluster {
+	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionTopicDefaults - 1}})
 	return c
 }
 
@@ -102,6 +102,16 @@ func TestDefaultMinISRRisesWithTheThirdReplicaAndNeverFalls(t *testing.T) {
 	c.expectMinISR("with three replicas", id, 2, wire.SourceDefault)
 	c.mustReassign(1, 2)
 	c.expectMinISR("with two replicas again", id, 2, wire.SourceDefault)
+}
+
+func TestDefaultMinISRRisesIfRemovalOfBrokerCompletesReassignment(t *testing.T) {
+	c := newCluster(t, 4)
+	id := c.createOn("t", ids{1, 2})
+	c.mustReassign(1, 3, 4)
+	c.mustJoin(id, 1, 2, 3)
+	c.do(RemoveBroker{Broker: 4})
+	c.expectReplicas(id, ids{1, 3, 2}, nil, nil)
+	c.expectMinISR("with three replicas", id, 2, wire.SourceDefault)
 }
 
 func TestDefaultMinISRWaitsForAllPartitions(t *testing.T) {
@@ -174,7 +184,7 @@ func TestTopicWithChosenReplicasNeedsTwoAlsoOnLoneBroker(t *testing.T) {
 }
 
 func TestFinishUpgradeChangesMinISROfNoTopic(t *testing.T) {
-	c := newCluster(t, 4).beforeMinISRDefaults()
+	c := newCluster(t, 4).beforeTopicDefaults()
 	own, small := c.mustCreate("own", 1, 3), c.mustCreate("small", 1, 2)
 	bare := c.createOn("t", ids{1, 2, 3})
 	c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: topicT, Replace: true}}})
@@ -191,8 +201,8 @@ func TestFinishUpgradeChangesMinISROfNoTopic(t *testing.T) {
 	}
 	expectAll("before the upgrade")
 	for topic := range c.img.topics.all() {
-		if topic.minISR != MinISROne {
-			t.Errorf("default of %s before the upgrade = %d, want none, since older brokers cannot read it", topic.name, topic.minISR)
+		if !topic.defaults.isZero() {
+			t.Errorf("defaults of %s before the upgrade = %v, want none, since older brokers cannot read them", topic.name, topic.defaults)
 		}
 	}
 	c.do(FinishUpgrade{})
@@ -209,7 +219,7 @@ func TestFinishUpgradeChangesMinISROfNoTopic(t *testing.T) {
 
 func TestGrownOffsetsTopicNeedsTwoBeforeAndAfterTheUpgrade(t *testing.T) {
 	for _, finished := range []bool{false, true} {
-		c := newCluster(t, 1).beforeMinISRDefaults()
+		c := newCluster(t, 1).beforeTopicDefaults()
 		id, source := c.internal(wire.OffsetsTopic), wire.SourceDynamicTopic
 		c.do(registration(2, 1))
 		c.do(registration(3, 1))
@@ -230,7 +240,7 @@ func TestRestoreBringsBackDefaultMinISR(t *testing.T) {
 		three(c)
 		c.mustReassign(1, 2)
 	}
-	older := func(c *cluster) { three(c.beforeMinISRDefaults()) }
+	older := func(c *cluster) { three(c.beforeTopicDefaults()) }
 	olderWithOne := func(c *cluster) {
 		older(c)
 		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: topicT, Replace: true}}})
@@ -247,8 +257,8 @@ func TestRestoreBringsBackDefaultMinISR(t *testing.T) {
 		"one broker":                {three, newCluster(t, 1), "", 2, wire.SourceDefault},
 		"reduced to two":            {reduced, newCluster(t, 3), "", 2, wire.SourceDefault},
 		"always two":                {func(c *cluster) { c.createOn("t", ids{1, 2}) }, newCluster(t, 3), "", 1, wire.SourceDefault},
-		"cluster with 1":            {three, newCluster(t, 3), "1", 2, wire.SourceDynamicTopic},
-		"unfinished upgrade":        {reduced, newCluster(t, 3).beforeMinISRDefaults(), "", 2, wire.SourceDynamicTopic},
+		"cluster with 1":            {three, newCluster(t, 3), "1", 2, wire.SourceDefault},
+		"unfinished upgrade":        {reduced, newCluster(t, 3).beforeTopicDefaults(), "", 2, wire.SourceDynamicTopic},
 		"older backup":              {older, newCluster(t, 3), "", 2, wire.SourceDynamicTopic},
 		"older backup with 1":       {olderWithOne, newCluster(t, 3), "", 2, wire.SourceDefault},
 		"older 1 in cluster with 2": {olderWithOne, newCluster(t, 3), "2", 2, wire.SourceDynamicDefaultBroker},

@@ -148,6 +148,9 @@ func (c *SyncMirror) fields(f *codec) {
 			number(f, &p.LeaderEpoch)
 			number(f, &p.Start)
 		})
+		if f.includes(len(t.Own) > 0) {
+			texts(f, &t.Own)
+		}
 	})
 }
 

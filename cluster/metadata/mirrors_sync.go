@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
@@ -24,6 +23,7 @@ type SourceTopic struct {
 	ID         wire.TopicID
 	Settings   []Setting // valid values of mirror.CopiedKeys and validationKeys, sorted
 	Partitions []SourcePartition
+	Own        []string // keys that the topic sets itself; it inherits the other values
 }
 
 // SourcePartition is a partition of a SourceTopic.
@@ -38,7 +38,7 @@ func NewSourceTopic(t *mirror.SourceTopic) (s SourceTopic, omitted []string, _ e
 	if err := cmp.Or(t.Err, t.SettingsErr); err != nil {
 		return s, nil, err
 	}
-	s = SourceTopic{Name: t.Name, ID: t.ID, Partitions: make([]SourcePartition, len(t.Partitions))}
+	s = SourceTopic{Name: t.Name, ID: t.ID, Own: t.Own, Partitions: make([]SourcePartition, len(t.Partitions))}
 	for i, p := range t.Partitions {
 		if s.Partitions[i].LeaderEpoch = p.Leader.LeaderEpoch; p.Err == nil {
 			s.Partitions[i].Start = max(p.Start, 0)
@@ -158,8 +158,9 @@ func (s *mirrorSync) create(source *SourceTopic) error {
 	if err != nil {
 		return err
 	}
-	minISR := s.creation.minISRDefault(request, len(assignment[0]))
-	created := s.creation.topic(source.Name, mirror.CopyID(source.ID, s.img.WasDeleted), s.settings(nil, source), assignment, minISR)
+	copied := s.settings(&topic{}, source)
+	defaults := Defaults{Kept: copied.kept, MinISR: s.creation.minISRDefault(request, len(assignment[0]))}
+	created := s.creation.topic(source.Name, mirror.CopyID(source.ID, s.img.WasDeleted), copied.set, assignment, defaults)
 	s.records = append(s.records, created)
 	t := &topic{number: created.Topic}
 	s.begin(t, source)
@@ -194,13 +195,11 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		added, s.records = more.Partitions, append(s.records, more)
 		s.creation.room -= len(added)
 	}
-	set := s.settings(t.configs, source)
-	if err := s.img.checkOwnedSettings(t, changedSettings(t.configs, set, nil)); err != nil {
+	copied := s.settings(t, source)
+	if err := s.img.checkOwnedSettings(t, changedSettings(t.configs, copied.set, copied.unset)); err != nil {
 		return err
 	}
-	if len(set) > 0 {
-		s.records = append(s.records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: set})
-	}
+	s.records = append(s.records, copied.records(t)...)
 	if takeOver {
 		if s.begin(t, source); s.img.metadataVersion() >= versionInheritedOffsets {
 			s.state(t).TakenOver = inMillis(s.env.Now)
@@ -211,8 +210,8 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 		step := mirror.RaisedEpoch(p.leaderEpoch, source.Partitions[number].LeaderEpoch) - p.leaderEpoch
 		switch {
 		case takeOver:
-			s.takeOver(t, number, s.raise(p, max(step, 1)), set)
-		case s.becomesOverdue(t, number, set):
+			s.takeOver(t, number, s.raise(p, max(step, 1)), source)
+		case s.becomesOverdue(t, number, source):
 			s.state(t).Partitions[number].Overdue = true
 			s.raise(p, max(step, 1))
 		case step > 0:
@@ -224,7 +223,7 @@ func (s *mirrorSync) update(t *topic, source *SourceTopic, takeOver bool) error 
 }
 
 // takeOver adds the state of a partition that keeps its log, and follows the source from a leader epoch on.
-func (s *mirrorSync) takeOver(t *topic, partition int32, epoch wire.LeaderEpoch, set []Setting) {
+func (s *mirrorSync) takeOver(t *topic, partition int32, epoch wire.LeaderEpoch, source *SourceTopic) {
 	state, before := s.state(t), t.mirror.Partition(partition)
 	next := mirror.Partition{
 		RestartEpoch: before.RestartEpoch, RestartOffset: before.RestartOffset, Replaced: before.Replaced, Unverified: before.Unverified,
@@ -234,19 +233,19 @@ func (s *mirrorSync) takeOver(t *topic, partition int32, epoch wire.LeaderEpoch,
 		next.Inherited, next.CopiedBelow = before.LastMark(), before.AgreedBelow()
 	}
 	// Without a mark, this cluster may have been down for any time.
-	next.Overdue = next.Inherited.At.IsZero() || s.becomesOverdue(t, partition, set)
+	next.Overdue = next.Inherited.At.IsZero() || s.becomesOverdue(t, partition, source)
 	state.Partitions = append(state.Partitions, next)
 }
 
 // becomesOverdue reports whether delete.retention.ms changes while a partition is behind for longer than the old value.
-func (s *mirrorSync) becomesOverdue(t *topic, partition int32, set []Setting) bool {
+func (s *mirrorSync) becomesOverdue(t *topic, partition int32, source *SourceTopic) bool {
 	const key = "delete.retention.ms"
-	if _, changes := setting(set, key); !changes {
+	before := topicValue(key, t.configs, s.creation.sources().of(t.defaults))
+	if after, given := setting(source.Settings, key); !given || after == before.text() {
 		return false
 	}
-	millis, _ := strconv.ParseInt(topicValue(key, t.configs, s.creation.sources()).text(), 10, 64)
 	state := t.mirror.Partition(partition)
-	return state.Behind(s.env.Now) >= durationOrMax(millis)
+	return state.Behind(s.env.Now) >= durationOrMax(before.number())
 }
 
 // addPartitions lets new partitions begin at the source's log start, and above its leader epoch.
@@ -262,14 +261,53 @@ func (s *mirrorSync) addPartitions(t *topic, added []NewPartition, source *Sourc
 	}
 }
 
-// settings returns the settings that a topic needs besides its own. Those that decide about its records never depend on
-// the defaults of this cluster.
-func (s *mirrorSync) settings(own []Setting, source *SourceTopic) (set []Setting) {
+// copiedSettings is the change that gives a topic the values of its source.
+type copiedSettings struct {
+	set   []Setting
+	unset []string
+	kept  []Setting // new values of Defaults.Kept
+}
+
+// settings returns the change that a topic needs. The settings of the source's topic become settings, and the values that it inherits become
+// defaults. So a tool finds the same settings in both clusters. The values of inheritedKeys never depend on the brokers of this cluster.
+func (s *mirrorSync) settings(t *topic, source *SourceTopic) (c copiedSettings) {
+	src := s.creation.sources().of(t.defaults)
+	// The registry needs cleanup.policy as a setting of its topic, which a restore gives no defaults.
+	keeps := s.img.hasTopicDefaults() && s.img.CheckUnowned(source.Name) == nil
 	for _, want := range source.Settings {
-		_, has := setting(own, want.Key)
-		if topicValue(want.Key, own, s.creation.sources()).text() != want.Value || !has && slices.Contains(inheritedKeys, want.Key) {
-			set = append(set, want)
+		_, isSet := setting(t.configs, want.Key)
+		_, isKept := setting(t.defaults.Kept, want.Key)
+		decidesRetention := slices.Contains(inheritedKeys, want.Key)
+		differs := topicValue(want.Key, t.configs, src).text() != want.Value
+		switch {
+		case !keeps || !slices.Contains(mirror.CopiedKeys(), want.Key):
+			if differs || !isSet && decidesRetention {
+				c.set = append(c.set, want)
+			}
+		case slices.Contains(source.Own, want.Key):
+			if differs || !isSet {
+				c.set = append(c.set, want)
+			}
+		default:
+			if isSet {
+				c.unset = append(c.unset, want.Key)
+			}
+			if topicValue(want.Key, nil, src).text() != want.Value || !isKept && decidesRetention {
+				c.kept = append(c.kept, want)
+			}
 		}
 	}
-	return set
+	return c
+}
+
+// records returns the records of the change for an existing topic.
+func (c copiedSettings) records(t *topic) (records []Record) {
+	if len(c.kept) > 0 {
+		next := Defaults{Kept: changedSettings(t.defaults.Kept, c.kept, nil), MinISR: t.defaults.MinISR}
+		records = append(records, &DefaultsChanged{Changes: []DefaultsChange{{t.number, next}}})
+	}
+	if len(c.set)+len(c.unset) > 0 {
+		records = append(records, &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: c.set, Unset: c.unset})
+	}
+	return records
 }

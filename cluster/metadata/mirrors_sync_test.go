@@ -27,7 +27,7 @@ func TestMirrorFollowsPartitionsSettingsAndEpochs(t *testing.T) {
 		Partitions: slices.Repeat([]mirror.Partition{{RestartEpoch: 1005, RestartOffset: 100, Began: c.env.Now}}, 3),
 	})
 	c.equal("epochs", []wire.LeaderEpoch{c.epoch("t", 0), c.epoch("t", 1), c.epoch("t", 2)}, []wire.LeaderEpoch{1005, 1506, 1005})
-	c.equal("settings", c.img.topicByName("t").configs, []Setting{source.Settings[0], source.Settings[2]})
+	c.equal("defaults", c.img.topicByName("t").defaults.Kept, []Setting{source.Settings[0], source.Settings[2]})
 }
 
 func TestMirrorRefusesOrIgnoresUnfitTopic(t *testing.T) {

@@ -24,7 +24,7 @@ const recordVersion = 1
 // record is written in the lowest version that has all its fields.
 var newestVersion = map[Kind]uint64{
 	KindBrokerChanged:     2, // Draining
-	KindTopicCreated:      2, // MinISR
+	KindTopicCreated:      2, // Defaults
 	KindPartitionsChanged: 2, // Replicas or Awaiting
 }
 
@@ -35,7 +35,7 @@ func versionOf(rec Record) uint64 {
 			return 2
 		}
 	case *TopicCreated:
-		if r.MinISR != MinISROne {
+		if !r.Defaults.isZero() {
 			return 2
 		}
 	case *PartitionsChanged:
@@ -132,7 +132,7 @@ var newRecords = [256]func() Record{
 	KindProducerIDsSkipped:   newRecord[ProducerIDsSkipped],
 	KindClaimChanged:         newRecord[ClaimChanged],
 	KindRegistryChanged:      newRecord[RegistryChanged],
-	KindMinISRRaised:         newRecord[MinISRRaised],
+	KindDefaultsChanged:      newRecord[DefaultsChanged],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],
@@ -158,8 +158,8 @@ func (r *TopicCreated) fields(f *codec) {
 	f.bool(&r.Replicated)
 	f.settings(&r.Configs)
 	list(f, &r.Partitions, (*NewPartition).fields)
-	if f.includes(r.MinISR != MinISROne) {
-		number(f, &r.MinISR)
+	if f.includes(!r.Defaults.isZero()) {
+		f.structure(r.Defaults.fields)
 	}
 }
 

@@ -49,7 +49,7 @@ const (
 	KindProducerIDsSkipped   Kind = 30
 	KindClaimChanged         Kind = 31
 	KindRegistryChanged      Kind = 32
-	KindMinISRRaised         Kind = 33
+	KindDefaultsChanged      Kind = 33
 
 	KindACLsChanged             Kind = 40
 	KindQuotasChanged           Kind = 48
@@ -129,7 +129,7 @@ type TopicCreated struct {
 	Replicated bool // whether the topic has durability=replicated instead of durability=fsync; this never changes
 	Configs    []Setting
 	Partitions []NewPartition
-	MinISR     MinISRDefault
+	Defaults   Defaults
 }
 
 // NewPartition is the first state of a partition.

@@ -75,7 +75,7 @@ func (c RemoveBroker) Decide(img *Image, env Env) Decision {
 		return Decision{Reply: RemovedBroker{Err: err, Left: reply.Left}}
 	}
 	reply.Moving += len(changes)
-	return Decision{Records: slices.Concat(records, partitionsChanged(changes), img.throttleDrain(b, c.Rate)), Reply: reply}
+	return Decision{Records: slices.Concat(records, img.replicasChanged(changes), img.throttleDrain(b, c.Rate)), Reply: reply}
 }
 
 // draining returns the record that begins or cancels the removal of the broker.

@@ -266,12 +266,12 @@ func (d *creation) restore(saved *SavedTopic, override []Setting) (*TopicCreated
 	if err != nil {
 		return nil, wire.Errorf(wire.BrokerNotAvailable, "%s", wire.Sentence(err))
 	}
-	configs, _ := d.img.restoredSettings(saved, override, d.sources())
+	configs, kept, _ := d.img.restoredSettings(saved, override, d.sources())
 	minISR := defaultFor(factor)
 	if saved.TwoInSync {
 		minISR = MinISRTwo
 	}
-	return d.topic(saved.Name, saved.ID, configs, assignment, d.img.postponed(minISR, factor)), nil
+	return d.topic(saved.Name, saved.ID, configs, assignment, Defaults{Kept: kept, MinISR: d.img.postponed(minISR, factor)}), nil
 }
 
 // EndRestore ends a restore, unless it has ended already. The reply is an error if partitions still wait for their logs, or nil.

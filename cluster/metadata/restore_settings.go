@@ -35,31 +35,30 @@ func (s *Saved) withDefaults(t SavedTopic) SavedTopic {
 	return t
 }
 
-// restoredSettings returns the settings of a restored topic. If the topic asks for tiering but cannot have it, the settings lack
-// remote.storage.enable, and untiered is true. The local retention has no effect then. Schema validation is omitted without a registry.
-func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs []Setting, untiered bool) {
+// restoredSettings returns the settings of a restored topic, and the inherited values that it keeps as defaults. If the topic asks for
+// tiering but cannot have it, the settings lack remote.storage.enable, and untiered is true. The local retention has no effect then.
+// Schema validation is omitted without a registry.
+func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src sources) (configs, kept []Setting, untiered bool) {
 	configs = changedSettings(nil, saved.Configs, nil)
 	if !wire.IsInternalTopic(saved.Name) && !saved.Owned {
-		differing := slices.DeleteFunc(slices.Clone(saved.Inherited), func(s Setting) bool {
-			_, own := setting(configs, s.Key)
-			same := topicValue(s.Key, nil, src).text() == s.Value
-			return own || !slices.Contains(restoredKeys, s.Key) || same || img.leftToDefault(saved, s)
+		configs = changedSettings(configs, override, nil)
+		kept = settingsWithout(changedSettings(nil, saved.Inherited, nil), func(s Setting) bool {
+			return !slices.Contains(restoredKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value || img.leftToDefault(saved, s)
 		})
-		configs = changedSettings(changedSettings(configs, differing, nil), override, nil)
 	}
 	configs = slices.DeleteFunc(configs, func(s Setting) bool { return img.allowsSchemaSetting(s) != nil })
-	if isOn(configs, settings.KeyTiered) && (compacts(configs, src) || img.allowsTiering(saved.Name, src) != nil) {
-		return changedSettings(configs, nil, []string{settings.KeyTiered}), true
+	if isOn(configs, settings.KeyTiered) && (compacts(configs, src.of(Defaults{Kept: kept})) || img.allowsTiering(saved.Name, src) != nil) {
+		return changedSettings(configs, nil, []string{settings.KeyTiered}), kept, true
 	}
-	return configs, false
+	return configs, kept, false
 }
 
-// leftToDefault reports whether an inherited value of min.insync.replicas must not become a setting of the restored topic. The
-// topic gets the value 2 back as its default. The value 1 would keep a topic with three replicas below every default.
+// leftToDefault reports whether the restored topic does not keep an inherited value of min.insync.replicas, because it gets
+// MinISRTwo. The value 1 would keep a topic that has or had three replicas below every default.
 func (img *Image) leftToDefault(saved *SavedTopic, inherited Setting) bool {
 	switch inherited {
 	case Setting{settings.KeyMinISR, "1"}:
-		return saved.Factor >= replicasForTwo
+		return saved.TwoInSync || saved.Factor >= replicasForTwo
 	case Setting{settings.KeyMinISR, "2"}:
 		return saved.TwoInSync && !setsMinISR(nil, img.clusterConfigs)
 	}
@@ -78,6 +77,7 @@ type RestoredTopic struct {
 // Restored returns what a restore would make of a topic of a backup.
 func (l *Local) Restored(s *Saved, t SavedTopic, override []Setting) RestoredTopic {
 	t = s.withDefaults(t)
-	configs, untiered := l.restoredSettings(&t, override, l.sources())
-	return RestoredTopic{l.topics.with(&topic{configs: configs}), untiered, l.uploadsRestored(configs), l.losesValidation(&t, override)}
+	configs, kept, untiered := l.restoredSettings(&t, override, l.sources())
+	config := l.topics.with(&topic{configs: configs, defaults: Defaults{Kept: kept}})
+	return RestoredTopic{config, untiered, l.uploadsRestored(configs), l.losesValidation(&t, override)}
 }

@@ -121,7 +121,7 @@ func TestRestoredTopicKeepsInheritedSettings(t *testing.T) {
 	made, _ := old.img.Local(1, file).Save(func(string) bool { return false })
 	all := []Setting{
 		{"delete.retention.ms", "86400000"},
-		{"max.message.bytes", "5000"},
+		{"max.message.bytes", "9000"},
 		{"message.timestamp.type", "LogAppendTime"},
 		{"min.insync.replicas", "3"},
 		{"segment.ms", "3600000"},
@@ -134,7 +134,7 @@ func TestRestoredTopicKeepsInheritedSettings(t *testing.T) {
 	}{
 		"one topic":     {one, made.Defaults, all},
 		"whole cluster": {BeginRestore{}, made.Defaults, slices.Concat(all[:3], all[4:])},
-		"older backup":  {one, nil, []Setting{all[1], all[3]}},
+		"older backup":  {one, nil, all[3:4]},
 	} {
 		made.Defaults = test.defaults
 		saved, err := DecodeSaved(made.Encode())
@@ -147,8 +147,9 @@ func TestRestoredTopicKeepsInheritedSettings(t *testing.T) {
 		for _, command := range c.img.RestoreCommands(saved, nil, someSecret) {
 			c.do(command)
 		}
-		if got := c.img.topicByName("orders").configs; !slices.Equal(got, test.want) {
-			t.Errorf("%s: settings = %v, want %v", name, got, test.want)
+		got, own := c.img.topicByName("orders"), []Setting{{"max.message.bytes", "5000"}}
+		if !slices.Equal(got.configs, own) || !slices.Equal(got.defaults.Kept, test.want) {
+			t.Errorf("%s: settings = %v with the defaults %v, want %v with %v", name, got.configs, got.defaults.Kept, own, test.want)
 		}
 	}
 }

@@ -30,8 +30,8 @@ type SavedTopic struct {
 	Factor      int32            // replication factor
 	LeaderEpoch wire.LeaderEpoch // highest one of all partitions
 	Configs     []Setting
-	// Inherited has the values that the topic has taken from the brokers' settings. A backup has them for inheritedKeys,
-	// and for min.insync.replicas if the topic's default of 2 was in force.
+	// Inherited has the values that the topic has taken from its defaults or from the brokers' settings. A backup has those
+	// of Defaults.Kept and of inheritedKeys, and min.insync.replicas if the topic's default of 2 was in force.
 	Inherited []Setting
 	Owned     bool                 // the topic is _schemas, and belongs to the built-in registry
 	Replaced  []mirror.Replacement // by partition; nil unless the offsets of groups may refer to records that a mirror has removed
@@ -52,7 +52,7 @@ func (l *Local) Save(omit func(topic string) bool) (*Saved, []wire.AlterCredenti
 	for _, name := range l.TopicNames() {
 		if name != wire.TransactionsTopic && !omit(name) {
 			t := l.topicByName(name)
-			saved := t.save(l.sources())
+			saved := t.save(l.sources().of(t.defaults))
 			saved.Owned = l.ownsSchemas(t)
 			if s.MetadataVersion >= versionReplacements {
 				saved.Replaced = t.mirror.Replacements()
@@ -86,27 +86,28 @@ func isPortable(key string) bool {
 }
 
 func (t *topic) save(src sources) SavedTopic {
-	s := SavedTopic{ID: t.id, Name: t.name, Partitions: t.partitions, TwoInSync: t.minISR != MinISROne}
+	s := SavedTopic{ID: t.id, Name: t.name, Partitions: t.partitions, TwoInSync: t.defaults.MinISR != MinISROne}
 	for p := range t.all {
 		s.Factor, s.LeaderEpoch = max(s.Factor, int32(len(p.target()))), max(s.LeaderEpoch, p.leaderEpoch)
 	}
 	namesBrokers := func(s Setting) bool { return strings.HasSuffix(s.Key, ".replication.throttled.replicas") }
 	s.Configs = slices.DeleteFunc(slices.Clone(t.configs), namesBrokers)
+	if s.TwoInSync && !setsMinISR(t.configs, src.cluster) {
+		s.Inherited = []Setting{{settings.KeyMinISR, "2"}}
+	}
+	s.Inherited = changedSettings(s.Inherited, t.defaults.Kept, nil)
 	for _, key := range inheritedKeys {
 		if _, own := setting(t.configs, key); own {
 			continue
 		}
 		value := topicValue(key, nil, src).text()
-		if key == settings.KeyDurability { // it was fixed when the topic was created
-			value = map[bool]string{false: "fsync", true: "replicated"}[t.replicated]
+		if key == settings.KeyDurability {
+			value = t.durability()
 		}
 		if key == settings.KeyCleanupPolicy && t.tiered() { // no default compacts a tiered topic
 			value = strings.Join(slices.DeleteFunc(settings.SplitList(value), func(p string) bool { return p == settings.PolicyCompact }), ",")
 		}
-		s.Inherited = append(s.Inherited, Setting{key, value})
-	}
-	if s.TwoInSync && !setsMinISR(t.configs, src.cluster) {
-		s.Inherited = changedSettings(s.Inherited, []Setting{{settings.KeyMinISR, "2"}}, nil)
+		s.Inherited = changedSettings(s.Inherited, []Setting{{key, value}}, nil)
 	}
 	return s
 }

@@ -28,7 +28,7 @@ func (c OwnSchemas) Decide(img *Image, env Env) Decision {
 	case t == nil:
 		return refused(cmp.Or(state.ReadOnly,
 			wire.Errorf(wire.InvalidRequest, "there is no topic _schemas to take over: the registry creates it with the first schema")))
-	case t.tiered() || topicValue(settings.KeyCleanupPolicy, t.configs, img.sources(env.Static)).text() != settings.PolicyCompact:
+	case t.tiered() || topicValue(settings.KeyCleanupPolicy, t.configs, img.sources(env.Static).of(t.defaults)).text() != settings.PolicyCompact:
 		return refused(wire.Errorf(wire.InvalidConfig, "retention can delete records of topic _schemas: check that no schemas are missing, "+
 			"and give the topic cleanup.policy=compact without tiered storage; for a mirrored topic, do that at the source"))
 	}

@@ -286,10 +286,10 @@ func (t *topic) head(f *codec) {
 
 // tail writes or reads the fields after the partitions.
 func (t *topic) tail(f *codec) {
-	hasDefault := t.minISR != MinISROne
-	t.mirrorFields(f, hasDefault)
-	if f.includes(hasDefault) {
-		number(f, &t.minISR)
+	hasDefaults := !t.defaults.isZero()
+	t.mirrorFields(f, hasDefaults)
+	if f.includes(hasDefaults) {
+		f.structure(t.defaults.fields)
 	}
 }
 
@@ -315,7 +315,7 @@ func readTopic(f *codec) *topic {
 	if t.mirror.ReadOnly() && len(t.mirror.Partitions) != len(partitions) {
 		f.r.fail("topic %q has %d partitions, but %d mirrored ones", t.name, len(partitions), len(t.mirror.Partitions))
 	}
-	if len(partitions) == 0 || !orderedSettings(t.configs) {
+	if len(partitions) == 0 || !orderedSettings(t.configs) || !orderedSettings(t.defaults.Kept) {
 		f.r.fail("topic %q has no partitions, or its configurations are not sorted", t.name)
 	}
 	if f.r.err != nil {

@@ -137,8 +137,8 @@ func TestRestoredTopicIsTieredOnlyWithStoreAndWithoutCompaction(t *testing.T) {
 		"without a store": {nil, nil, false, false},
 		"with compaction": {c.env.Static, []Setting{{settings.KeyCleanupPolicy, "compact"}}, false, true},
 	} {
-		configs, untiered := c.img.restoredSettings(&saved, tc.override, c.img.sources(tc.static))
-		if got := c.img.defaults.with(&topic{configs: configs}); got.Tiered != tc.tiered || untiered == tc.tiered || got.Compact != tc.compacted {
+		configs, kept, untiered := c.img.restoredSettings(&saved, tc.override, c.img.sources(tc.static))
+		if got := c.img.defaults.with(&topic{configs: configs, defaults: Defaults{Kept: kept}}); got.Tiered != tc.tiered || untiered == tc.tiered || got.Compact != tc.compacted {
 			t.Errorf("%s: settings = %v, untiered = %t; want tiered = %t, compacted = %t", name, configs, untiered, tc.tiered, tc.compacted)
 		}
 	}

@@ -38,10 +38,11 @@ func (c AttachTiers) Decide(img *Image, env Env) Decision {
 			heads = append(heads, &TierChanged{p.ref(), head})
 		}
 	}
-	t, src := img.topicByID(c.Topic), img.sources(env.Static)
+	t := img.topicByID(c.Topic)
 	if len(heads) == 0 || t.tiered() {
 		return Decision{Records: heads}
 	}
+	src := img.sources(env.Static).of(t.defaults)
 	on := &ConfigChanged{Resource: wire.ConfigResource{Type: wire.ConfigTopic, Name: t.name}, Set: t.settingsToAttach(src)}
 	next := changedSettings(t.configs, on.Set, nil)
 	if err := cmp.Or(t.checkCopiedSettings(next), img.validateTiering(t.name, t.configs, next, src)); err != nil {

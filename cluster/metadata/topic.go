@@ -24,9 +24,9 @@ type topic struct {
 	number      TopicNumber
 	id          wire.TopicID
 	name        string
-	replicated  bool          // whether the topic's durability is "replicated" instead of "fsync"
-	minISR      MinISRDefault // applies if neither the topic nor the cluster sets min.insync.replicas
-	configs     []Setting     // the topic's own settings, by key
+	replicated  bool      // whether the topic's durability is "replicated" instead of "fsync"
+	configs     []Setting // the topic's own settings, by key
+	defaults    Defaults
 	partitions  int32
 	leaderless  int32 // number of partitions without a leader
 	reassigning int32 // number of partitions that are being reassigned

@@ -123,15 +123,18 @@ func defaultsFrom(src sources) *topicDefaults {
 }
 
 // with returns the configuration of a topic: the topic's own settings, and the defaults for all other keys. It must be fast,
-// since listeners call it for every request. So it copies the defaults, and then sets only the keys that the topic sets itself.
+// since listeners call it for every request. So it copies the defaults, and then sets only the keys that the topic keeps or sets.
 func (d *topicDefaults) with(t *topic) TopicConfig {
 	c := d.TopicConfig
-	if t.minISR == MinISRTwo && !d.setsMinISR {
+	if t.defaults.MinISR == MinISRTwo && !d.setsMinISR {
 		c.MinISR = 2
 	}
-	if len(t.configs) > 0 {
+	if len(t.configs)+len(t.defaults.Kept) > 0 {
 		limits, levels := *d.Limits, d.levels
 		c.Limits = &limits
+		for _, s := range t.defaults.Kept {
+			c.set(&levels, s.Key, s.Value)
+		}
 		for _, s := range t.configs {
 			c.set(&levels, s.Key, s.Value)
 		}

@@ -21,6 +21,7 @@ type SourceTopic struct {
 	Err        error             // why the id or the partitions are unknown
 
 	Settings    map[string]string // values in force of SourceKeys; nil if they were not asked for
+	Own         []string          // keys of Settings that the topic sets itself; it inherits the other values
 	SettingsErr error
 }
 

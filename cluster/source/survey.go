@@ -117,24 +117,29 @@ func (c *Client) describeConfigs(ctx context.Context, address string, topics []m
 	for i := range topics {
 		r, err := resources.find(topics[i].Name)
 		if err == nil {
-			topics[i].Settings, err = settingsOf(r)
+			topics[i].Settings, topics[i].Own, err = settingsOf(r)
 		}
 		topics[i].SettingsErr = err
 	}
 	return nil
 }
 
-func settingsOf(r *kmsg.DescribeConfigsResponseResource) (map[string]string, error) {
+// settingsOf returns the values in force, and the keys that the topic sets itself.
+func settingsOf(r *kmsg.DescribeConfigsResponseResource) (settings map[string]string, own []string, _ error) {
 	if r.ErrorCode != 0 {
-		return nil, errorOf(r.ErrorCode)
+		return nil, nil, errorOf(r.ErrorCode)
 	}
-	settings := make(map[string]string, len(mirror.SourceKeys()))
+	settings = make(map[string]string, len(mirror.SourceKeys()))
 	for _, setting := range r.Configs {
-		if setting.Value != nil && slices.Contains(mirror.SourceKeys(), setting.Name) {
-			settings[setting.Name] = *setting.Value
+		if setting.Value == nil || !slices.Contains(mirror.SourceKeys(), setting.Name) {
+			continue
+		}
+		settings[setting.Name] = *setting.Value
+		if setting.Source == kmsg.ConfigSourceDynamicTopicConfig && !slices.Contains(own, setting.Name) {
+			own = append(own, setting.Name)
 		}
 	}
-	return settings, nil
+	return settings, own, nil
 }
 
 // identities has what a broker has said about topics after it has answered a request that named them without ids.

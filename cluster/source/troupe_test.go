@@ -47,6 +47,7 @@ func TestTopicsBatchesAndOffsetsAreReadFromTroupe(t *testing.T) {
 	topic := must(s.Find("orders", wire.TopicID(created.ID)))
 	expect(t, "number of topics, without the internal ones", len(s.Topics), "1")
 	expect(t, "retention.ms", topic.Settings["retention.ms"], "7200000")
+	expect(t, "own settings", topic.Own, "[retention.ms]")
 	expect(t, "number of settings", len(topic.Settings), fmt.Sprint(len(mirror.CopiedKeys())))
 	expect(t, "bounds", topic.Partitions[0].Bounds, "{1 2 3 <nil>}")
 

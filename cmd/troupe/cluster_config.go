@@ -29,6 +29,9 @@ A setting can have a value in several places, which are called origins. The firs
   start          a flag, a variable or the configuration file with which the broker was started
   default        set by nobody
 
+The values that a topic has kept from a backup or from the source of its mirror are defaults, but only a value for
+that topic overrides them.
+
 The effect says when a change applies: at once, or after a restart of the broker with a changed configuration file.
 The effect is "fixed" if a setting cannot change after the topic was created, and "none" if Troupe ignores a setting
 of Kafka.`,
