@@ -19,7 +19,8 @@ const (
 type syncKind int
 
 const (
-	roundSyncs   syncKind = iota // rounds of the syncer
+	roundSyncs   syncKind = iota // rounds of the syncer; a long one may only trim the journal, so they make no disk slow
+	flushSyncs                   // these rounds, until their logs with unflushed records are synced
 	pieceSyncs                   // the pieces of these rounds, except for syncs of the whole volume
 	journalSyncs                 // frames
 	probeSyncs                   // see Dir.Probe
@@ -28,9 +29,9 @@ const (
 
 // Speed describes the latest syncs of a directory.
 type Speed struct {
-	Mean time.Duration // of the slowest kind of syncs
-	Wait time.Duration // the mean, or the duration of the latest slow sync if that is longer; a running sync counts, too
-	Step time.Duration // the same without rounds, whose length depends on the load
+	Mean time.Duration // of the slowest kind of syncs that can make a disk slow
+	Wait time.Duration // the longest mean of all kinds, or the latest slow sync if that is longer; a running sync counts, too
+	Step time.Duration // the same without rounds and flushes, whose length depends on the load
 	// SlowSince is the beginning of the sync that has made the disk slow, or zero if the disk is not slow. SlowAt is the end of the
 	// latest slow sync. A single stall cannot make the time between them longer than itself.
 	SlowSince, SlowAt time.Time
@@ -91,9 +92,12 @@ func (s *syncTimes) speed(now time.Time) (speed Speed) {
 		} else if now.Sub(began) >= slowSync {
 			t = t.after(began, now)
 		}
-		speed.Mean = max(speed.Mean, t.mean)
 		speed.Wait = max(speed.Wait, t.mean, t.last)
-		if syncKind(kind) != roundSyncs {
+		if syncKind(kind) == roundSyncs {
+			continue
+		}
+		speed.Mean = max(speed.Mean, t.mean)
+		if syncKind(kind) != flushSyncs {
 			speed.Step = max(speed.Step, t.mean, t.last)
 		}
 		if !t.slowSince.IsZero() && t.slowAt.Sub(t.slowSince) > speed.SlowAt.Sub(speed.SlowSince) {

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,7 +67,7 @@ func TestQuickFramesNeitherHideSlowRoundsNorKeepStall(t *testing.T) {
 			t.Errorf("the disk is slow with a mean of %v after one stall and quick frames, want it not slow", mean)
 		}
 		for range 10 {
-			sync(roundSyncs, 1, time.Second)
+			sync(flushSyncs, 1, time.Second)
 			sync(journalSyncs, 100, time.Millisecond)
 		}
 		if mean, slow := d.SyncTime(); !slow {
@@ -78,7 +79,7 @@ func TestQuickFramesNeitherHideSlowRoundsNorKeepStall(t *testing.T) {
 func TestRunningSyncCountsUntilDirectoryIsOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openTimedDir(t)
-		d.beginSync(roundSyncs)
+		d.beginSync(flushSyncs)
 		time.Sleep(time.Minute)
 		if got := d.Speed(); got.SlowAt.Sub(got.SlowSince) != time.Minute || got.Wait != time.Minute || got.Step >= slowSync {
 			t.Errorf("speed during a round of a minute = %+v, want a wait and slowness of a minute, and no long step", got)
@@ -88,6 +89,31 @@ func TestRunningSyncCountsUntilDirectoryIsOffline(t *testing.T) {
 			t.Error("an offline directory is slow, want it only offline")
 		}
 	})
+}
+
+func TestRoundWithoutUnflushedRecordsMakesNoDiskSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openTimedDir(t)
+		d.beginSync(roundSyncs)
+		time.Sleep(time.Minute)
+		if got := d.Speed(); !got.SlowSince.IsZero() || got.Wait != time.Minute {
+			t.Errorf("speed during a trim of a minute = %+v, want a wait of a minute, and a disk that is not slow", got)
+		}
+	})
+}
+
+func TestRoundSyncsUnflushedLogsFirstAndInTheirOrder(t *testing.T) {
+	logs := make([]*Log, 5)
+	for i := range logs {
+		logs[i] = new(Log)
+	}
+	want := []*Log{logs[1], logs[4]}
+	for _, l := range want {
+		l.end.Store(1)
+	}
+	if flushed := moveFlushedLast(logs); flushed != 3 || !slices.Equal(logs[:2], want) {
+		t.Errorf("flushed logs = %d, order = %v; want 3, and %v first", flushed, logs, want)
+	}
 }
 
 // openTimedDir opens a directory in memory that follows the clock of synctest.

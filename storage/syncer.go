@@ -159,10 +159,19 @@ func (s *syncer) round() bool {
 	if s.handOverTruncations(); len(s.logs) == 0 {
 		return true
 	}
+	flushed := moveFlushedLast(s.logs)
+	flushing := flushed < len(s.logs)
 	began := s.dir.beginSync(roundSyncs)
+	if flushing {
+		s.dir.beginSync(flushSyncs)
+	}
 	for rest := s.logs; len(rest) > 0; {
 		rest = s.capture(rest)
 		err := s.syncPiece(began)
+		if flushing && len(rest) <= flushed {
+			flushing = false
+			s.dir.endSync(flushSyncs)
+		}
 		if len(rest) == 0 {
 			s.dir.endSync(roundSyncs)
 		}
@@ -170,6 +179,19 @@ func (s *syncer) round() bool {
 	}
 	clear(s.logs)
 	return true
+}
+
+// moveFlushedLast moves the logs whose records are all durable to the end, and returns their number. Only a trim of the journal waits for
+// their syncs. The other logs keep their order.
+func moveFlushedLast(logs []*Log) int {
+	unflushed := 0
+	for i, l := range logs {
+		if l.FlushedOffset() < l.EndOffset() {
+			logs[unflushed], logs[i] = l, logs[unflushed]
+			unflushed++
+		}
+	}
+	return len(logs) - unflushed
 }
 
 // syncPiece syncs the captured logs. Their round has begun at the given time.
