@@ -65,7 +65,7 @@ type Dir struct {
 	pagesLost bool
 	// earlierRecovery has the recovery points that OpenDir has read; see also expectJournaled. It never changes afterwards.
 	earlierRecovery offsetCheckpoint
-	startsLost      bool // OpenDir has found no intact checkpoint of the log starts
+	startsLost      bool            // OpenDir has found no intact checkpoint of the log starts
 	journalDamage   error           // see Dir.JournalDamage
 	postponed       postponedReplay // never changes after OpenDir
 
