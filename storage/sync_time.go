@@ -23,6 +23,7 @@ const (
 	flushSyncs                   // these rounds, until their logs with unflushed records are synced
 	pieceSyncs                   // the pieces of these rounds, except for syncs of the whole volume
 	journalSyncs                 // frames
+	volumeSyncs                  // syncs of the whole volume that closed files have forced; they make no disk slow
 	probeSyncs                   // see Dir.Probe
 	syncKinds
 )
@@ -35,6 +36,8 @@ type Speed struct {
 	// SlowSince is the beginning of the sync that has made the disk slow, or zero if the disk is not slow. SlowAt is the end of the
 	// latest slow sync. A single stall cannot make the time between them longer than itself.
 	SlowSince, SlowAt time.Time
+	// Unbounded is set if a lack of open files has lately forced a sync of the whole volume. Wait then says little about the disk.
+	Unbounded bool
 }
 
 // syncTime describes the latest syncs of one kind. A slow mean stays slow until it has fallen to half of slowSync, or until the slow
@@ -93,7 +96,10 @@ func (s *syncTimes) speed(now time.Time) (speed Speed) {
 			t = t.after(began, now)
 		}
 		speed.Wait = max(speed.Wait, t.mean, t.last)
-		if syncKind(kind) == roundSyncs {
+		if syncKind(kind) == volumeSyncs {
+			speed.Unbounded = !s.running[kind].IsZero() || !t.slowAt.IsZero()
+		}
+		if syncKind(kind) == roundSyncs || syncKind(kind) == volumeSyncs {
 			continue
 		}
 		speed.Mean = max(speed.Mean, t.mean)

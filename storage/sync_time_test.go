@@ -102,6 +102,21 @@ func TestRoundWithoutUnflushedRecordsMakesNoDiskSlow(t *testing.T) {
 	})
 }
 
+func TestSpeedIsUnboundedDuringAndShortlyAfterForcedSyncOfVolume(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openTimedDir(t)
+		d.beginSync(volumeSyncs)
+		time.Sleep(time.Minute)
+		during := d.Speed()
+		d.endSync(volumeSyncs)
+		after := d.Speed()
+		time.Sleep(slowMemory + time.Second)
+		if later := d.Speed(); !during.Unbounded || during.Step >= slowSync || !after.Unbounded || later.Unbounded {
+			t.Errorf("speed = %+v, then %+v, then %+v; want no long step, and only the first two unbounded", during, after, later)
+		}
+	})
+}
+
 func TestRoundSyncsUnflushedLogsFirstAndInTheirOrder(t *testing.T) {
 	logs := make([]*Log, 5)
 	for i := range logs {

@@ -304,6 +304,10 @@ func (s *syncer) captureFile(l *Log, seg *segment) {
 func (s *syncer) syncAll() error {
 	// A sync of the volume also writes the logs that the journal has spared a write.
 	many := len(s.files)+len(s.dirs) > max(syncFilesMax, s.dir.journal.unsettledLogs()/2)
+	if s.whole {
+		s.dir.beginSync(volumeSyncs)
+		defer s.dir.endSync(volumeSyncs)
+	}
 	if s.whole || many && s.quick && s.volume != nil {
 		return s.volume.Sync()
 	}

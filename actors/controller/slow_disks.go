@@ -31,7 +31,8 @@ func (m *membershipActor) judgeDisks(beat *wire.Heartbeat) {
 		speed := dir.Speed()
 		op, age := dir.Oldest()
 		signs := metadata.DiskSigns{
-			Wait: speed.Wait, Step: speed.Step, SlowSince: speed.SlowSince, SlowAt: speed.SlowAt, Oldest: age, Overdue: age >= storage.OverdueAfter,
+			Wait: speed.Wait, Step: speed.Step, SlowSince: speed.SlowSince, SlowAt: speed.SlowAt, Unbounded: speed.Unbounded,
+			Oldest: age, Overdue: age >= storage.OverdueAfter,
 		}
 		m.noteVerdict(i, m.slow.verdicts[i].After(signs, m.slow.peers, m.disks.maxLag, now), op)
 		beat.Disks.Wait = max(beat.Disks.Wait, signs.Wait)

@@ -32,6 +32,7 @@ const (
 type DiskSigns struct {
 	Wait, Step        time.Duration // see wire.DiskTimes
 	SlowSince, SlowAt time.Time     // beginning of the first and end of the latest slow sync; both zero if syncs are not slow
+	Unbounded         bool          // the waits include syncs of the whole volume
 	Oldest            time.Duration // age of the oldest running operation
 	Overdue           bool          // that operation has run for too long
 }
@@ -73,7 +74,8 @@ func (v DiskVerdict) After(signs DiskSigns, peers PeerDisks, maxLag time.Duratio
 		factor /= 2
 	}
 	// Under overload, the waits of the peers are long too. The steps then show a slower disk sooner.
-	waitsLonger := float64(signs.Wait) >= factor*float64(peers.times.Wait)
+	// A sync of the whole volume takes as long as the backlog of this broker needs, so only the steps count then.
+	waitsLonger := !signs.Unbounded && float64(signs.Wait) >= factor*float64(peers.times.Wait)
 	stepsSlower := float64(signs.Step) >= factor*float64(max(peers.times.Step, quickStep))
 	if !waitsLonger && !stepsSlower {
 		v.alikeAt = now

@@ -58,6 +58,17 @@ func TestDiskIsSlowOnlyIfItStaysSlowerThanItsPeers(t *testing.T) {
 	}
 }
 
+func TestDiskThatSyncsItsWholeVolumeIsJudgedByItsSteps(t *testing.T) {
+	for step, want := range map[time.Duration][2]int{100 * time.Millisecond: {}, time.Second: {11, 60}} {
+		got := judge(func(start time.Time, age time.Duration) (DiskSigns, wire.DiskTimes) {
+			return DiskSigns{Wait: age, Step: step, SlowSince: start, SlowAt: start.Add(age), Unbounded: true}, wire.DiskTimes{}
+		}, func(v DiskVerdict) bool { return v.Slow })
+		if got != want {
+			t.Errorf("steps of %v: first and last second of the verdict = %v, want %v", step, got, want)
+		}
+	}
+}
+
 func TestDiskHangsUnlessAllDisksAreStuck(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
