@@ -113,7 +113,7 @@ func (f *configChange) run(cmd *cobra.Command, std streams, bootstrap string, ch
 		if err != nil {
 			return explain(err, f.target.hint(err))
 		}
-		lines, err := f.describe(settings, changes)
+		lines, err := f.describe(settings, changes, f.overridesTwoInSync(ctx, c, changes))
 		if err != nil {
 			return err
 		}
@@ -145,8 +145,8 @@ func brokersNamed(ids []int32) string {
 }
 
 // describe returns lines such as "retention.ms of topic orders: 1000 -> 2000". If brokers have different values of a
-// key, each value has a line.
-func (f *configChange) describe(settings []settingJSON, changes []client.ConfigChange) (lines []string, err error) {
+// key, each value has a line. With twoInSync, so have the topics whose default of min.insync.replicas is 2.
+func (f *configChange) describe(settings []settingJSON, changes []client.ConfigChange, twoInSync bool) (lines []string, err error) {
 	source := f.target.source()
 	for _, change := range changes {
 		found := false
@@ -161,6 +161,12 @@ func (f *configChange) describe(settings []settingJSON, changes []client.ConfigC
 				of = brokersNamed(s.Brokers)
 			}
 			before, after := showValue(s.Key, s.Value), showValue(s.Key, s.after(source, change.Value))
+			if ofTopics := describeTwoInSync(s, change); twoInSync && ofTopics != "" {
+				lines = append(lines, ofTopics)
+				if before == after {
+					continue // "stays" would suggest that the change has no effect
+				}
+			}
 			line := fmt.Sprintf("%s of %s: %s -> %s", s.Key, of, before, after)
 			switch {
 			case isSecret(s.Key):
@@ -183,6 +189,38 @@ func (f *configChange) describe(settings []settingJSON, changes []client.ConfigC
 		}
 	}
 	return lines, nil
+}
+
+const (
+	keyMinISR = "min.insync.replicas"
+	// versionTwoInSync is the first metadata version in which topics with three replicas have 2 as their default of keyMinISR.
+	versionTwoInSync = 9
+)
+
+// overridesTwoInSync reports whether a change sets or removes the value for all brokers that overrides the topics' default of 2.
+func (f *configChange) overridesTwoInSync(ctx context.Context, c *client.Client, changes []client.ConfigChange) bool {
+	isMinISR := func(change client.ConfigChange) bool { return change.Name == keyMinISR }
+	if f.target.source() != wire.SourceDynamicDefaultBroker || !slices.ContainsFunc(changes, isMinISR) {
+		return false
+	}
+	progress, err := upgradeProgress(ctx, c)
+	return err != nil || progress.From >= versionTwoInSync // a user who may not see the version most likely has no unfinished upgrade
+}
+
+// describeTwoInSync returns what a change for all brokers does to the topics whose default of min.insync.replicas is 2, or "" if
+// their value stays. The settings of the brokers do not show that default.
+func describeTwoInSync(s *settingJSON, change client.ConfigChange) string {
+	before, after := "2", "2"
+	if s.isSetIn(wire.SourceDynamicDefaultBroker) {
+		before = showValue(s.Key, s.Value)
+	}
+	if change.Op == wire.OpSet {
+		after = showValue(s.Key, change.Value)
+	}
+	if s.Key != keyMinISR || before == after {
+		return ""
+	}
+	return fmt.Sprintf("%s of topics with three replicas and no value of their own: %s -> %s", s.Key, before, after)
 }
 
 const withoutEffect = ", without effect in Troupe"

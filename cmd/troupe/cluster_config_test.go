@@ -130,6 +130,26 @@ func TestSettingsOfBrokersTopicsAndGroupsAreShownAndChanged(t *testing.T) {
 	}
 }
 
+func TestChangeOfMinISRForAllBrokersSaysWhatHappensToTopics(t *testing.T) {
+	const (
+		topics = "min.insync.replicas of topics with three replicas and no value of their own: "
+		broker = "min.insync.replicas of broker 1"
+	)
+	bootstrap := brokerWithTopic(t)
+	for _, c := range []struct{ args, want string }{
+		{"set min.insync.replicas=1", topics + "2 -> 1\n"},
+		{"set min.insync.replicas=1", broker + " stays 1\n"},
+		{"remove min.insync.replicas", topics + "1 -> 2\n"},
+		{"set min.insync.replicas=2 --dry-run", broker + ": 1 -> 2\n"},
+		{"set min.insync.replicas=3 --dry-run", topics + "2 -> 3\n" + broker + ": 1 -> 3\n"},
+		{"set min.insync.replicas=1 --topic=t", "min.insync.replicas of topic t stays 1\n"},
+	} {
+		if got := must(t, "", append(strings.Fields("cluster config "+c.args), bootstrap)...); got != c.want {
+			t.Errorf("cluster config %s: output = %q, want %q", c.args, got, c.want)
+		}
+	}
+}
+
 func TestConfigSetShowsNoSecret(t *testing.T) {
 	stores, err := filepath.Abs("../../wire/certs/testdata")
 	if err != nil {

@@ -81,7 +81,7 @@ func TestChangeOfSecretShowsNoValue(t *testing.T) {
 	const key = "listener.name.ssl.ssl.keystore.password"
 	var flags configChange
 	for _, listed := range [][]settingJSON{nil, {{Key: key}}} {
-		lines, err := flags.describe(listed, []client.ConfigChange{client.Set(key, "hunter2")})
+		lines, err := flags.describe(listed, []client.ConfigChange{client.Set(key, "hunter2")}, false)
 		if err != nil || len(lines) != 1 || !strings.Contains(lines[0], key) || strings.Contains(lines[0], "hunter2") {
 			t.Errorf("description of the change = %q, %v; want one line with the key and without the value", lines, err)
 		}
