@@ -88,7 +88,9 @@ func topicEntries(t *topic, src sources) []wire.ConfigEntry {
 	entries := make([]wire.ConfigEntry, 0, len(keys))
 	for i := range keys {
 		k := &keys[i]
-		switch e := src.of(t.defaults).entry(k, t.configs, false); {
+		e := src.of(t.defaults).entry(k, t.configs, false)
+		e.Synonyms = append(e.Synonyms, src.overriddenBy(t.defaults, k)...)
+		switch {
 		case k.Name == settings.KeyDurability:
 			entries = append(entries, durabilityEntry(e, t))
 		case !k.Unset || e.Value != nil:
@@ -96,6 +98,18 @@ func topicEntries(t *topic, src sources) []wire.ConfigEntry {
 		}
 	}
 	return entries
+}
+
+// overriddenBy returns the values of the brokers for a key, if a default of the topic replaces them with another value. So a synonym
+// after one from SourceDefault shows that this default is the topic's. Kafka's protocol has no source for such a default.
+func (src sources) overriddenBy(defaults Defaults, k *settings.Key) []wire.ConfigSynonym {
+	if _, kept := setting(defaults.Kept, k.Name); !kept && k.Name != settings.KeyMinISR {
+		return nil
+	}
+	if topicValue(k.Name, nil, src.of(defaults)).text() == topicValue(k.Name, nil, src).text() {
+		return nil
+	}
+	return src.entry(k, nil, false).Synonyms
 }
 
 // durabilityEntry returns the entry with the durability that the topic was created with. If the brokers have another one now, that
@@ -106,10 +120,13 @@ func durabilityEntry(e wire.ConfigEntry, t *topic) wire.ConfigEntry {
 	if *e.Value == value {
 		return e
 	}
+	var overridden []wire.ConfigSynonym // as in overriddenBy
 	if e.Source != wire.SourceDynamicTopic {
 		e.Source = wire.SourceDefault
+		overridden = e.Synonyms
 	}
-	e.Value, e.Synonyms = &value, []wire.ConfigSynonym{{Name: e.Name, Value: &value, Source: e.Source}}
+	e.Value = &value
+	e.Synonyms = append([]wire.ConfigSynonym{{Name: e.Name, Value: &value, Source: e.Source}}, overridden...)
 	return e
 }
 

@@ -66,6 +66,31 @@ func TestRestoredTopicKeepsInheritedRetentionAsDefault(t *testing.T) {
 	}
 }
 
+func TestDefaultOfTopicIsFollowedByTheValuesThatItOverrides(t *testing.T) {
+	expect := func(c *cluster, key string, want ...string) {
+		t.Helper()
+		var got []string
+		for _, s := range entryOf(t, c.img.Local(1, nil).TopicConfigEntries("t"), key).Synonyms {
+			got = append(got, s.Name+"="+*s.Value)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("synonyms of %s = %q, want %q", key, got, want)
+		}
+	}
+	restored := newCluster(t, 1)
+	restored.restoreFrom(inheriting(t, "log.retention.ms", "-1"))
+	expect(restored, "retention.ms", "retention.ms=-1", "log.retention.hours=168")
+	expect(restored, settings.KeyMinISR, "min.insync.replicas=1")
+	restored.mustSet(allBrokers, "log.retention.ms", "-1")
+	expect(restored, "retention.ms", "retention.ms=-1")
+
+	three := newCluster(t, 3)
+	three.mustCreate("t", 1, 3)
+	expect(three, settings.KeyMinISR, "min.insync.replicas=2", "min.insync.replicas=1")
+	three.mustSet(allBrokers, settings.KeyMinISR, "1")
+	expect(three, settings.KeyMinISR, "min.insync.replicas=1", "min.insync.replicas=2")
+}
+
 func TestRestoreBeforeEndOfUpgradeWritesSettings(t *testing.T) {
 	c := newCluster(t, 1).beforeTopicDefaults()
 	c.restoreFrom(inheriting(t, "log.retention.ms", "-1"))

@@ -29,8 +29,9 @@ A setting can have a value in several places, which are called origins. The firs
   start          a flag, a variable or the configuration file with which the broker was started
   default        set by nobody
 
-The values that a topic has kept from a backup or from the source of its mirror are defaults, but only a value for
-that topic overrides them.
+The origin "topic default" marks a default of one topic that differs from the value of the brokers. If the topic has
+kept it from a backup or from the source of its mirror, only a value for that topic overrides it. A value for all
+brokers also overrides the min.insync.replicas=2 of a topic with three replicas.
 
 The effect says when a change applies: at once, or after a restart of the broker with a changed configuration file.
 The effect is "fixed" if a setting cannot change after the topic was created, and "none" if Troupe ignores a setting
@@ -284,8 +285,8 @@ func newConfigList(bootstrap *string) *cobra.Command {
 		Use:   "list [KEY...]",
 		Short: "List settings with default, origin and effect",
 		Long: `List shows the settings that differ from their defaults, or only the named ones. A star at the end of a key stands for
-any text. If brokers have different values, each value has a line with its brokers. "troupe cluster config --help"
-explains the origins and effects.`,
+any text. If brokers have different values, each value has a line with its brokers. For a topic, list also shows its
+defaults that differ from the values of the brokers. "troupe cluster config --help" explains the origins and effects.`,
 		Example: `  troupe cluster config list
   troupe cluster config list 'log.retention.*' --broker 2
   troupe cluster config list --all --topic orders --json`,
@@ -376,8 +377,12 @@ func printSetting(out io.Writer, s *settingJSON) error {
 		facts = append(facts, []string{"brokers", joinIDs(s.Brokers)})
 	}
 	var rows [][]string
-	for _, v := range s.sources {
-		rows = append(rows, []string{origins[v.Source], v.Name, showValue(v.Name, v.Value)})
+	for i, v := range s.sources {
+		origin := origins[v.Source]
+		if isTopicDefault(s.sources[i:]) {
+			origin = originTopicDefault
+		}
+		rows = append(rows, []string{origin, v.Name, showValue(v.Name, v.Value)})
 	}
 	return writeFacts(out, facts, []string{"ORIGIN", "KEY", "VALUE"}, rows)
 }

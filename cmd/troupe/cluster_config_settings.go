@@ -15,7 +15,7 @@ type settingJSON struct {
 	Key     string  `json:"key"`
 	Value   *string `json:"value"`   // null if the value is hidden, or if there is none
 	Default *string `json:"default"` // null if there is none
-	Origin  string  `json:"origin"`  // where the value was set; see origins
+	Origin  string  `json:"origin"`  // where the value was set; see origins and originTopicDefault
 	SetBy   string  `json:"set_by"`  // key that gives the value: retention.ms of a topic can come from log.retention.ms of the broker
 	Effect  string  `json:"effect"`  // when a change has an effect; see effectOf
 	Brokers []int32 `json:"brokers,omitempty"`
@@ -33,6 +33,15 @@ var origins = map[client.ConfigSource]string{
 	wire.SourceStaticBroker:         "start",
 	wire.SourceDynamicBrokerLogger:  "log",
 	wire.SourceDefault:              "default",
+}
+
+// originTopicDefault is the origin of a default of one topic that differs from the value of the brokers.
+const originTopicDefault = "topic default"
+
+// isTopicDefault reports whether the first of some values, in the order of their precedence, is a default of one topic. Brokers list
+// the values that such a default overrides after it. Any other default is the last value.
+func isTopicDefault(values []wire.ConfigSynonym) bool {
+	return len(values) > 1 && values[0].Source == wire.SourceDefault
 }
 
 // The effects of a change.
@@ -65,6 +74,9 @@ func newSetting(e *client.ConfigEntry, t wire.ConfigResourceType) settingJSON {
 	if len(e.Synonyms) > 0 {
 		s.SetBy = e.Synonyms[0].Name
 	}
+	if isTopicDefault(e.Synonyms) {
+		s.Origin = originTopicDefault
+	}
 	if at := slices.IndexFunc(e.Synonyms, func(v wire.ConfigSynonym) bool { return v.Source == wire.SourceDefault }); at >= 0 {
 		s.Default = inUnitOf(e.Name, e.Synonyms[at])
 	}
@@ -80,7 +92,7 @@ func inUnitOf(key string, v wire.ConfigSynonym) *string {
 	return new(amount.Convert(v.Name, *v.Value, key))
 }
 
-// isChanged reports whether somebody has set the value.
+// isChanged reports whether somebody has set the value, or the topic has another default than the brokers.
 func (s *settingJSON) isChanged() bool {
 	return s.Origin != origins[wire.SourceDefault] && s.Origin != "unknown"
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/client"
+	"github.com/troupe-mq/troupe/wire/slow"
 )
 
 func TestSettingShowsDefaultInUnitOfItsKey(t *testing.T) {
@@ -148,6 +149,22 @@ func TestChangeOfMinISRForAllBrokersSaysWhatHappensToTopics(t *testing.T) {
 			t.Errorf("cluster config %s: output = %q, want %q", c.args, got, c.want)
 		}
 	}
+}
+
+func TestDefaultOfTopicIsShownIfBrokersHaveAnotherValue(t *testing.T) {
+	slow.Test(t)
+	_, bootstrap := startThree(t)
+	b := &securityBed{t: t, bootstrap: bootstrap}
+	expect := func(args, out string) {
+		t.Helper()
+		b.expect(exitDone, out, "", "", strings.Fields(args)...)
+	}
+	expect("topic create t", "created")
+	expect("topic describe t", "\nmin.insync.replicas 2 (topic default)\n\n")
+	expect("topic describe t --json", "\"configs\": {\n\"min.insync.replicas\": \"2\"\n}")
+	expect("topic describe t --json", "\"defaults\": [\n\"min.insync.replicas\"\n]")
+	expect("cluster config list --topic=t", "EFFECT\nmin.insync.replicas 2 2 topic default at once\n")
+	expect("cluster config describe min.insync.replicas --topic=t", "topic default min.insync.replicas 2\ndefault min.insync.replicas 1\n")
 }
 
 func TestConfigSetShowsNoSecret(t *testing.T) {

@@ -23,8 +23,10 @@ type topicJSON struct {
 	TopicID    string            `json:"topic_id"`
 	State      string            `json:"state"`   // "healthy", or the problem
 	Records    int64             `json:"records"` // sum of the partitions' high watermarks minus their log start offsets
-	Configs    map[string]string `json:"configs"` // only those set for this topic
+	Configs    map[string]string `json:"configs"` // those set for this topic, and those in Defaults
 	Partitions []partitionJSON   `json:"partitions"`
+	// Defaults has the keys of Configs whose values are defaults of this topic, and differ from the values of the brokers.
+	Defaults []string `json:"defaults,omitempty"`
 	// OpenTransactions is set only by topic describe, not by topic list.
 	OpenTransactions []openTransactionJSON `json:"open_transactions,omitempty"`
 }
@@ -197,7 +199,8 @@ func newTopicDescribe(std streams, bootstrap *string) *cobra.Command {
 		Use:   "describe [NAME...]",
 		Short: "Show partitions, offsets and configuration of topics",
 		Long: `Describe shows the partitions of topics with their leaders, replicas and offsets, and the configuration that
-was set for them. Without a name it shows every topic.
+was set for them. It also shows each default of a topic that differs from the value of the brokers, such as the
+retention that a restore has kept. Without a name it shows every topic.
 
 For a tiered topic, a further table shows the bytes on the leader's disk and in the store, and the lag of the upload:
 the size of the records that should be uploaded by now, and how long they have waited.
@@ -242,7 +245,11 @@ func printTopic(cmd *cobra.Command, topic topicJSON) error {
 		facts = append(facts, []string{"configuration", "hidden, needs the permission DescribeConfigs"})
 	}
 	for _, key := range slices.Sorted(maps.Keys(topic.Configs)) {
-		facts = append(facts, []string{key, topic.Configs[key]})
+		value := topic.Configs[key]
+		if slices.Contains(topic.Defaults, key) {
+			value += " (" + originTopicDefault + ")"
+		}
+		facts = append(facts, []string{key, value})
 	}
 	var rows [][]string
 	for _, p := range topic.Partitions {

@@ -101,7 +101,8 @@ func newTopicJSON(topic *client.Topic) topicJSON {
 	return shown
 }
 
-// fetchConfigs adds the configurations that are set for the topics themselves. Configs becomes nil if the user may not read them.
+// fetchConfigs adds the configurations that are set for the topics themselves, and their own defaults. Configs becomes nil if the user
+// may not read them.
 func fetchConfigs(ctx context.Context, c *client.Client, topics []topicJSON) error {
 	resources := make([]client.ConfigResource, len(topics))
 	for i := range topics {
@@ -120,7 +121,11 @@ func fetchConfigs(ctx context.Context, c *client.Client, topics []topicJSON) err
 			return fmt.Errorf("topic %s: %w", topics[i].Name, d.Err)
 		}
 		for _, entry := range d.Entries {
-			if entry.Source == wire.SourceDynamicTopic && entry.Value != nil {
+			isDefault := isTopicDefault(entry.Synonyms)
+			if isDefault {
+				topics[i].Defaults = append(topics[i].Defaults, entry.Name)
+			}
+			if (isDefault || entry.Source == wire.SourceDynamicTopic) && entry.Value != nil {
 				topics[i].Configs[entry.Name] = *entry.Value
 			}
 		}

@@ -420,6 +420,9 @@ func TestTopicPageShowsConfigsWithOriginAndDefault(t *testing.T) {
 		{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic, Synonyms: []wire.ConfigSynonym{
 			{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic}, {Name: "log.retention.hours", Value: &given, Source: wire.SourceDefault},
 		}},
+		{Name: "segment.ms", Value: &own, Source: wire.SourceDefault, Synonyms: []wire.ConfigSynonym{
+			{Name: "segment.ms", Value: &own, Source: wire.SourceDefault}, {Name: "log.roll.hours", Value: &given, Source: wire.SourceDefault},
+		}},
 		{Name: "preallocate", Value: &given, Source: wire.SourceDefault},
 		{Name: "secret", Sensitive: true, Source: wire.SourceStaticBroker},
 	}
@@ -429,6 +432,7 @@ func TestTopicPageShowsConfigsWithOriginAndDefault(t *testing.T) {
 		`retention.ms</code></a></td><td class="long"><code>1000</code></td><td>this topic</td><td class="long"><code>log.retention.hours=1</code></td>`,
 		`<a href="/explain?topic=orders&amp;partition=0"`,
 		`secret</code></a></td><td class="long">hidden</td><td>this broker, at its start</td>`,
+		`segment.ms</code></a></td><td class="long"><code>1000</code></td><td>this topic, as its default</td><td class="long"><code>1000</code></td>`,
 		"1 key with its default<",
 	)
 }

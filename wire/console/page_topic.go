@@ -158,7 +158,7 @@ func cellOf(p *wire.Partition, broker wire.BrokerID) replicaCell {
 	}
 }
 
-// configRows returns the keys with changed values, and those with their defaults.
+// configRows returns the keys with changed values or a TopicDefault, and those with the usual defaults.
 func configRows(entries []wire.ConfigEntry) (changed, defaults []configRow) {
 	for _, entry := range entries {
 		row := configRow{ConfigEntry: entry}
@@ -170,8 +170,9 @@ func configRows(entries []wire.ConfigEntry) (changed, defaults []configRow) {
 			if row.Default = *synonym.Value; !strings.HasSuffix(synonym.Name, entry.Name) {
 				row.Default = synonym.Name + "=" + row.Default
 			}
+			break // a default of the topic overrides the later ones
 		}
-		if entry.Source == wire.SourceDefault {
+		if entry.Source == wire.SourceDefault && !row.TopicDefault() {
 			row.Default = ""
 			defaults = append(defaults, row)
 		} else {
@@ -199,6 +200,10 @@ func (p topicPage) Edits(rows []configRow) bool {
 
 // OwnValue reports whether the value was set for the topic itself.
 func (r configRow) OwnValue() bool { return r.Source == wire.SourceDynamicTopic }
+
+// TopicDefault reports whether the value is a default of this topic that differs from the value of the brokers. Only such a
+// default has further synonyms, which are the values that it overrides.
+func (r configRow) TopicDefault() bool { return r.Source == wire.SourceDefault && len(r.Synonyms) > 1 }
 
 // Example returns a value with a unit, if the key is a duration or a size. Otherwise, it returns "".
 func (r configRow) Example() string {
