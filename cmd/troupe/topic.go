@@ -136,6 +136,10 @@ default.replication.factor apply.`,
 			if err != nil {
 				return explain(err, hintFor(err, name))
 			}
+			hasFlags := partitions != -1 || replication != -1 || len(values) > 0
+			if hasFlags && wire.IsInternalTopic(name) {
+				note(ctx, "%s is an internal topic, so the brokers' settings apply instead of --partitions, --replication-factor and --config", name)
+			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "created %s\n", name)
 			return err
 		})

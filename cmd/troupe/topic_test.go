@@ -97,3 +97,11 @@ func TestErrorsOfTopicCommandsNameNextStep(t *testing.T) {
 		{"topic delete missing --if-exists", exitDone, ""},
 	})
 }
+
+func TestCreationOfInternalTopicSaysThatItIgnoresFlags(t *testing.T) {
+	started := startBroker(t, t.TempDir(), "--set=offsets.topic.num.partitions=1", "--set=transaction.state.log.num.partitions=1")
+	b := &securityBed{t: t, bootstrap: "--bootstrap=" + started.ready["kafka"]}
+	b.expect(exitDone, "created", "the brokers' settings apply instead of --partitions", "", "topic", "create", "__consumer_offsets", "--partitions=2")
+	b.expect(exitDone, "created", "", "", "topic", "create", "__transaction_state")
+	b.expect(exitDone, "created", "", "", "topic", "create", "orders", "--partitions=2")
+}
