@@ -94,6 +94,8 @@ func (f Filter) Match(document []byte) (bool, error) {
 	switch {
 	case !value.Exists() && f.isUndecoded(document):
 		err = ErrUndecoded
+	case err != nil && f.constant == "" && !f.orders(): // only an empty string equals an empty string
+		return f.operator == "!=", nil
 	case err != nil && f.operator == "!=" && !f.mayEqual(value):
 		return true, nil
 	case err != nil && f.orders() && f.hasFormOf(value.Str):
@@ -103,7 +105,7 @@ func (f Filter) Match(document []byte) (bool, error) {
 	case errors.Is(err, errOtherType) && (!f.orders() || value.Type == gjson.Null):
 		return f.operator == "!=", nil
 	case err != nil:
-		return false, fmt.Errorf("the field %s cannot be compared with %s: %w", f.field, f.constant, err)
+		return false, fmt.Errorf("the field %s cannot be compared with %s: %w", f.field, cmp.Or(f.constant, `""`), err)
 	}
 	return f.accepts(order), nil
 }
@@ -141,7 +143,7 @@ func (f Filter) mayEqual(value gjson.Result) bool {
 	}
 	// An object with one field may be an Avro union with a named type, such as {"Color":"RED"}.
 	fields := value.Map()
-	if len(fields) != 1 || f.constant == "" {
+	if len(fields) != 1 {
 		return false
 	}
 	only := slices.Collect(maps.Values(fields))[0]

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire/schema"
 )
 
 // verdict returns "true", "false", or the cause for which the document cannot be compared.
@@ -75,10 +77,10 @@ func TestFilterComparesByMeaningOrNamesCause(t *testing.T) {
 
 func TestFilterAnswersIfAllReadingsAgree(t *testing.T) {
 	for _, c := range []struct{ value, holds, fails, open string }{ // conditions without their field, separated by blanks
-		{`{"code":500}`, `!="" != !=none !=0 !=5s !=2026-01-31`, ``, `!=500`},
-		{`{"message":""}`, `!="" !=`, ``, ``},
+		{`{"code":500}`, `!="" != !=none !=0 !=5s !=2026-01-31`, `="" =`, `!=500`},
+		{`{"message":""}`, `!="" !=`, `="" =`, ``},
 		{`{}`, `!="" !=0`, `!={}`, ``},
-		{`["no disk"]`, `!="" != !=0 !=none`, ``, ``},
+		{`["no disk"]`, `!="" != !=0 !=none`, `="" =`, ``},
 		{`"2026-02-11T08:00:00Z"`, `!=0 !=5s !=09:00 <2026-13 >=2026-02-1 <2026-02-11T24:00`, `>2026-02-30`, `!=1770796800`},
 		{`"2026-02-11"`, `>=2026-01-31T00:00:00Z <2026-03-01T00:00:00+01:00 !=2026-01-31T00:00:00Z >-1h`, `<-1h`, `>2026-02-10T20:00:00Z`},
 		{`"2026-02-11 08:00:00 IST"`, `>=2026-01-31 >2026-02-10T17:59:59Z <2026-02-11T20:00:01Z`, ``, `>2026-02-10T18:00:00Z <2026-02-11T20:00:00Z`},
@@ -98,6 +100,18 @@ func TestFilterAnswersIfAllReadingsAgree(t *testing.T) {
 					t.Errorf("filter x%s for %s: result = %q, want %q", condition, c.value, got, want)
 				}
 			}
+		}
+	}
+}
+
+func TestFilterNamesOperandAndCauseOfFailedComparison(t *testing.T) {
+	for _, c := range []struct{ value, condition, want string }{
+		{`{"` + schema.UnknownMessage + `":"CAE="}`, `.id=""`, `compared with "": it would be in a message`},
+		{`"2026-01-31 09:00:00 IST"`, `>=2026-01-31T09:00:00Z`, "zone is ambiguous or unknown"},
+		{`"2026-01-31T09:00[Mars/Olympus]"`, `>=2026-01-31T09:00:00Z`, "zone is ambiguous or unknown"},
+	} {
+		if got := verdict(t, "x"+c.condition, []byte(`{"x":`+c.value+`}`)); !strings.Contains(got, c.want) {
+			t.Errorf("filter x%s for %s: result = %q, want %q", c.condition, c.value, got, c.want)
 		}
 	}
 }

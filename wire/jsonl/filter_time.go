@@ -32,6 +32,7 @@ const (
 var (
 	errNeedsTime      = errors.New("it is a time; write 2026-01-31T09:00:00Z, 2026-01-31, @ and milliseconds since 1970, -90m, or text in quotes")
 	errNeedsZoneless  = errors.New("it is a date or a time without a zone; write 2026-01-31, 2026-01-31T09:00:00, or text in quotes")
+	errUnknownZone    = errors.New("it is a time whose zone is ambiguous or unknown; to compare only its clock, write 2026-01-31T09:00:00")
 	errNeedsTimeOfDay = errors.New("it is a time of day; write 09:00:00, or text in quotes")
 	errNeedsDuration  = errors.New("it is a duration; write one with a unit, such as 5s, or text in quotes")
 )
@@ -110,6 +111,8 @@ func (m moment) compare(constant moment) (order int, err error) {
 		return 1, nil
 	case m.kind == zoneless && constant.kind == zoned && m.at.Add(mostBehind).Before(constant.at):
 		return -1, nil
+	case m.unknownZone:
+		return 0, errUnknownZone
 	case m.kind == zoneless:
 		return 0, errNeedsZoneless
 	}
