@@ -20,13 +20,15 @@ func TestRecordsAreReadAsWrittenOrStderrSaysWhyNot(t *testing.T) {
 	bootstrap, registry := brokerWithTopic(t), schematest.New(t)
 	registry.Add("t-value", "avro", orderAvro)
 	registry.Add("payments", "protobuf", payments)
+	const withMap = `syntax = "proto3"; message M { map<bool, bool> m = 1; message Paid { int32 cents = 1; } }`
+	registry.Add("mapped", "protobuf", withMap)
 	avro := func(fields string) string {
 		return "--value-schema=" + savedAs(t, "a.avsc", `{"type":"record","name":"R","fields":[`+fields+`]}`)
 	}
 	var (
 		remote = "--schema-registry=" + registry.URL()
 		proto  = "--value-schema=" + savedAs(t, "p.proto", payments)
-		mapped = "--value-schema=" + savedAs(t, "m.proto", `syntax = "proto3"; message M { map<bool, bool> m = 1; message Paid { int32 cents = 1; } }`)
+		mapped = "--value-schema=" + savedAs(t, "m.proto", withMap)
 		user   = avro(`{"name":"id","type":"int"},{"name":"name","type":"string"},{"name":"tags","type":{"type":"array","items":"string"}}`)
 		orders = avro(`{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},{"name":"price","type":["null","int","double"]}`)
 		quoted = avro(`{"name":"p","type":{"type":"bytes","logicalType":"decimal","precision":"10","scale":"2"}}`)
@@ -43,6 +45,7 @@ func TestRecordsAreReadAsWrittenOrStderrSaysWhyNot(t *testing.T) {
 		{remote, refund, "--json --value-schema-id=2 --value-message=Paid", "as Paid", "--json", `"message":[0]`, ""},
 		{proto, refund, "--json", "", "--value-message=Paid", `{"cents":5}`, "names the message [1], but is read as Paid"},
 		{mapped, `{"cents":5}`, "--value-schema-id=9 --value-message=Paid", "counts the maps", "", `{"cents":5}`, "did not count maps"},
+		{remote, `{"cents":5}`, "--value-subject=mapped --value-message=Paid", "", mapped + " --json", `"value_error"`, "use the registry instead of the file"},
 		{schema: orders, line: order, read: "--where=at>=2026-01-31T10:00:00+01:00 --where=price<0", out: `{"int":-5}`},
 		{schema: orders, line: order, read: "--where=at>1769850000", readNote: "2 records not compared: the field at"},
 		{schema: orders, line: order, read: "--where=at>1769850000 --where=price>0"},

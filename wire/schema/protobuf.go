@@ -170,14 +170,28 @@ func (s *Schema) WithIndexes(indexes []int) (*Schema, error) {
 	}
 	var chosen protoreflect.MessageDescriptor
 	messages := first.set.root.Messages()
+	hint := ""
 	for _, index := range indexes {
+		if first.set.root.Path() != registeredName && hasMapEntry(messages, index) {
+			hint = ", perhaps because the record's producer did not count maps: use the registry instead of the file, or name the message"
+		}
 		if index < 0 || index >= messages.Len() || messages.Get(index).IsMapEntry() {
-			return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
+			return nil, fmt.Errorf("the schema has no message with the indexes %v%s", indexes, hint)
 		}
 		chosen = messages.Get(index)
 		messages = chosen.Messages()
 	}
 	return &first.set.messages[chosen.FullName()].schema, nil
+}
+
+// hasMapEntry reports whether the entry of a map is among the messages up to and including an index.
+func hasMapEntry(messages protoreflect.MessageDescriptors, index int) bool {
+	for i := 0; i <= index && i < messages.Len(); i++ {
+		if messages.Get(i).IsMapEntry() {
+			return true
+		}
+	}
+	return false
 }
 
 // Message returns the full name of a Protobuf message, and whether there are other messages beside it in its file. For the
@@ -202,10 +216,8 @@ func (s *Schema) IndexesInDoubt() bool {
 		if !nested {
 			return false
 		}
-		for i := range d.Index() {
-			if outer.Messages().Get(i).IsMapEntry() {
-				return true
-			}
+		if hasMapEntry(outer.Messages(), d.Index()) {
+			return true
 		}
 		d = outer
 	}
