@@ -26,7 +26,7 @@ func (e *Examiner) examineNew(c *Catalog, subject string, text wire.SchemaText) 
 		switch {
 		case inherited[flaw], flaw.Usual && validates == "false":
 		case flaw.Usual:
-			return nil, Errorf(InvalidSchema, "invalid schema: %s; the setting validateNewSchemas=false allows that", flaw.Reason)
+			return nil, Errorf(InvalidSchema, "invalid schema: %s; the setting validateNewSchemas=false allows that (PUT /config/SUBJECT)", flaw.Reason)
 		default:
 			return nil, Errorf(InvalidSchema, "invalid schema: %s", flaw.Reason)
 		}

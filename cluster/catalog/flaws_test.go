@@ -39,6 +39,13 @@ func TestNewAvroMayKeepFlawsOfItsSubjectAndAddThoseThatTheSettingAllows(t *testi
 	}
 }
 
+func TestRefusalOfUsualFlawSaysWhereToAllowIt(t *testing.T) {
+	const want = "validateNewSchemas=false allows that (PUT /config/SUBJECT)"
+	if _, err := load(t).try(add("s", `{"type":"fixed","name":"a-b.F","size":1}`)); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("error = %v, want one with %q", err, want)
+	}
+}
+
 func TestPrintOfAvroWithFlawsHasTheUsualLimit(t *testing.T) {
 	r := load(t)
 	r.do(change{Action: wire.SchemaSetConfig, SetsValidate: true})
