@@ -78,10 +78,7 @@ func (l *Log) recover(durable, start wire.Offset, sameBoot bool) error {
 		r.durable = end
 		l.epochs.truncate(end)
 	}
-	if verified && r.confirmsStart(firstEpoch, end) {
-		start = max(start, firstEpoch.StartOffset)
-	}
-	start = max(start, l.segments[0].base)
+	start = max(start, l.segments[0].base, r.confirmedStart(firstEpoch, verified, end))
 	l.start.Store(int64(min(start, end)))
 	l.end.Store(int64(end))
 	l.flushed.Store(int64(r.durable))

@@ -53,10 +53,14 @@ func (r *recovery) findStart(checkpointed, firstEpoch wire.Offset, verified bool
 	return firstEpoch, nil
 }
 
-// confirmsStart returns whether the first epoch of a verified file gives the log start, although findStart may have doubted it. That is
-// so if the checkpoint is lost, and the batches have this epoch there: the file then describes these records, and not truncated ones.
-func (r *recovery) confirmsStart(first EpochStart, end wire.Offset) bool {
-	return r.l.dir.startsLost && first.StartOffset <= end && r.l.epochs.at(first.StartOffset) == first.LeaderEpoch
+// confirmedStart returns the log start in the epoch file, which findStart may have doubted, or wire.NoOffset. The start counts if the
+// checkpoint is lost, and the batches have the file's epoch there: the file then describes these records, and not truncated ones.
+func (r *recovery) confirmedStart(first EpochStart, verified bool, end wire.Offset) wire.Offset {
+	matches := first.StartOffset <= end && r.l.epochs.at(first.StartOffset) == first.LeaderEpoch
+	if verified && r.l.dir.startsLost && matches {
+		return first.StartOffset
+	}
+	return wire.NoOffset
 }
 
 // endsShort returns whether an invalid batch is the last one of the log, and only its end is missing.
