@@ -56,6 +56,9 @@ func (s *clusterSource) Survey(ctx context.Context, selects func(string) bool, _
 			if e.Value != nil {
 				t.Settings[e.Name] = *e.Value
 			}
+			if e.Source == wire.SourceDynamicTopic {
+				t.Own = append(t.Own, e.Name)
+			}
 		}
 		for n := range topic.Partitions {
 			p, _ := image.Partition(topic.ID, n)
