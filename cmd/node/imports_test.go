@@ -156,6 +156,8 @@ var mayImport = map[string][]string{
 
 	"bench/measure":             {},
 	"bench/history":             {},
+	"bench/engines":             {},
+	"bench/engines/traffic":     {},
 	"bench/testbed":             {},
 	"bench/seaweed":             {"wire", "storage/objects", "bench/testbed"},
 	"bench/chaos":               {"wire", "wire/record", "wire/client", "storage", "storage/disk", "bench/chaos/inject", "bench/history", "bench/measure", "bench/testbed", "bench/testbed/bucket"},
