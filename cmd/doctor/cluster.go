@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +18,8 @@ type Cluster struct {
 	Topics  []Topic
 	From    int // metadata version of the cluster
 	To      int // metadata version that all brokers support
+
+	InContainer bool // the client runs in the container of a broker
 
 	NoController string // what to do because the cluster has no controller; "" if it has one
 
@@ -43,6 +44,8 @@ type Broker struct {
 	Warnings []string
 
 	Unremovable error // why the controller would not remove this broker; only for a broker that is not online
+
+	Endpoints []wire.Endpoint // advertised address of each listener; empty if the broker has an old version
 
 	Objections []Objection // objections of this version of Troupe to the settings that the broker describes
 
@@ -125,17 +128,7 @@ func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
 			Mend: "sudo systemctl restart troupe", Where: "shell on the machine of " + name,
 		}}
 	}
-	if problem := addressProblem(b, c.Remote); problem != "" {
-		host := b.Machine
-		if host == "" || host == b.Host {
-			host = "HOST"
-		}
-		findings = append(findings, Finding{
-			Subject: name, Problem: "the broker advertises " + net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))) + " to clients, but " + problem,
-			Mend:  "advertised.listeners=PLAINTEXT://" + net.JoinHostPort(host, strconv.Itoa(int(b.Port))),
-			Where: "configuration of " + name + ", then restart it",
-		})
-	}
+	findings = checkAddress(b, c)
 	for _, trouble := range b.Troubles {
 		findings = append(findings, Finding{Subject: name, Problem: trouble, Mend: "troupe cluster health"})
 	}
@@ -173,24 +166,6 @@ func findingOfWarning(broker, warning string) Finding {
 		f.Mend = "troupe cluster events"
 	}
 	return f
-}
-
-// addressProblem returns why clients cannot use the address that a broker advertises, or "".
-func addressProblem(b *Broker, remote bool) string {
-	ip := net.ParseIP(b.Host)
-	switch {
-	case ip != nil && ip.IsUnspecified():
-		return "this is not the address of a machine"
-	case remote && wire.IsLoopback(b.Host):
-		return "each client would look for the broker on its own machine"
-	case b.Resolve != nil:
-		return "this machine cannot find the host: " + b.Resolve.Error()
-	case b.Connect != nil:
-		return "this machine cannot connect to it: " + b.Connect.Error()
-	case b.Other != "":
-		return "another server answers there: " + b.Other
-	}
-	return ""
 }
 
 func checkTopic(t *Topic, online []string) (findings []Finding) {

@@ -91,13 +91,9 @@ func newBroker(environ []string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		settings, err := flagSettings(cmd, flags.set)
+		cfg, err := flags.load(cmd, environ)
 		if err != nil {
 			return err
-		}
-		cfg, err := config.Load(config.Sources{Flags: settings, Environ: environ, File: flags.config})
-		if err != nil {
-			return &usageError{err}
 		}
 		if flags.isReady {
 			return askReady(cmd.Context(), cfg)
@@ -146,6 +142,19 @@ func (f *brokerFlags) add(cmd *cobra.Command) {
 	set.BoolVar(&f.isReady, "is-ready", false, "start no broker; exit with 0 if the running broker with these settings is ready")
 	completeFlag(cmd, "log-format", "text", "json")
 	completeFlag(cmd, "log-level", "debug", "info", "warn", "error")
+}
+
+// load returns the configuration from the parsed flags of cmd, the environment and the file.
+func (f *brokerFlags) load(cmd *cobra.Command, environ []string) (config.Config, error) {
+	settings, err := flagSettings(cmd, f.set)
+	if err != nil {
+		return config.Config{}, err
+	}
+	cfg, err := config.Load(config.Sources{Flags: settings, Environ: environ, File: f.config})
+	if err != nil {
+		return config.Config{}, &usageError{err}
+	}
+	return cfg, nil
 }
 
 // settingFlags are the flags that stand for a setting of the broker.

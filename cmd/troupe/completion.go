@@ -111,8 +111,8 @@ func completions(
 	var found []cobra.Completion
 	ctx, cancel := context.WithTimeout(withNotes(withLogin(cmd, nil), io.Discard), completionTimeout)
 	defer cancel()
-	if cmd.Flags().Changed(flagBootstrap) { // withLogin may have set it
-		bootstrap = cmd.Flag(flagBootstrap).Value.String()
+	if flag := cmd.Flag(flagBootstrap); flag != nil { // withLogin may have set it
+		bootstrap = flag.Value.String()
 	}
 	err := withClient(ctx, bootstrap, func(ctx context.Context, c *client.Client) error {
 		all, err := list(ctx, c)

@@ -91,7 +91,9 @@ it writes and removes a small file in each data directory.`,
 			return err
 		}
 		host, _, _ := net.SplitHostPort(addresses[0]) // parseBootstrap has added a missing port
-		local := wire.IsLoopback(host)
+		inContainer, _ := cmd.Context().Value(inContainerKey{}).(bool)
+		named := cmd.Flags().Changed(flagBootstrap) || os.Getenv(bootstrapVariable) != ""
+		local := wire.IsLoopback(host) || inContainer && !named
 		if only != "" && only != partMachine && only != partCluster {
 			return usagef("--only %s: write machine or cluster", only)
 		}
@@ -100,7 +102,8 @@ it writes and removes a small file in each data directory.`,
 			cluster, err = examineCluster(cmd.Context(), bootstrap, !local, std.now())
 			switch {
 			case err == nil:
-			case only == "" && !cmd.Flags().Changed("bootstrap") && os.Getenv("TROUPE_BOOTSTRAP") == "":
+				cluster.InContainer = inContainer
+			case only == "" && !named && !inContainer: // the broker of a container should answer
 				note(cmd.Context(), "only the machine was checked: %v", err)
 			default:
 				return err
@@ -294,7 +297,7 @@ func readCluster(ctx context.Context, c *client.Client) (*doctor.Cluster, error)
 		b := &cluster.Brokers[i]
 		one := doctor.Broker{
 			ID: int32(b.ID), State: string(b.Standing), Online: b.Standing == wire.BrokerOnline, Host: b.Host, Port: b.Port,
-			Troubles: b.Troubles, Warnings: b.Warnings,
+			Endpoints: b.Endpoints, Troubles: b.Troubles, Warnings: b.Warnings,
 		}
 		if host, _, err := net.SplitHostPort(b.ClusterAddress); err == nil && !wire.IsLoopback(host) {
 			one.Machine = host

@@ -65,14 +65,15 @@ type securedKey struct{}
 
 // withLogin returns a context from which connect gets the TLS settings and the user of a command. The command reads the files
 // with these settings when it first connects. If std is nil, the command does not ask for a missing password.
-// withLogin also sets --bootstrap, if the brokers come from --command-config.
+// withLogin also sets --bootstrap, if the brokers come from --command-config or a broker runs in the same container.
 func withLogin(cmd *cobra.Command, std *streams) context.Context {
 	if std == nil {
-		std = &streams{in: strings.NewReader(""), err: io.Discard}
+		std = &streams{in: strings.NewReader(""), err: io.Discard, processes: terminal().processes}
 	}
 	configFile := &commandConfig{flags: cmd.Flags()}
 	configFile.supplyBootstrap()
 	ctx := context.WithValue(cmd.Context(), commandConfigKey{}, configFile)
+	ctx = context.WithValue(ctx, inContainerKey{}, supplyContainerBroker(cmd.Flags(), configFile, std.processes))
 	return context.WithValue(ctx, securedKey{}, sync.OnceValues(func() (secured, error) {
 		configFile.noteOverride(std.err)
 		return readLogin(cmd, *std, configFile)

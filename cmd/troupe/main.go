@@ -26,6 +26,7 @@
 //	service_manager.go, hangup.go   messages of the broker to systemd; SIGHUP
 //
 //	connect.go                      connections to a cluster, and hints for its errors; login.go, TLS and authentication
+//	container.go                    the broker in the same container
 //	usage.go, flag_values.go        errors in the command line; flags for times and sizes
 //	output.go, table.go             JSON and tables
 //	progress.go, problems.go        progress line on a terminal; reports of lasting failures
@@ -42,6 +43,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
 	"strings"
@@ -63,17 +65,19 @@ func main() {
 	os.Exit(run(os.Args[1:], terminal()))
 }
 
-// streams has the input, the outputs and the clock of a command. Tests replace them.
+// streams has the input, the outputs and the clock of a command, and the processes of its machine. Tests replace them.
 type streams struct {
 	in  io.Reader
 	out io.Writer
 	err io.Writer
 	now func() time.Time
+
+	processes fs.FS // /proc, or nil
 }
 
 // terminal returns the streams of the process.
 func terminal() streams {
-	return streams{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now} //nolint:forbidigo // the command line's clock
+	return streams{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now, processes: os.DirFS("/proc")} //nolint:forbidigo // the command line's clock
 }
 
 // sameSignal is the time in which repeated signals count as one. timeout(1) sends its signal twice: to the process and to its group.
