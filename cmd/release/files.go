@@ -76,7 +76,44 @@ func (r *release) container(context.Context) error {
 			return err
 		}
 	}
+	if err := r.tagComposeFiles(directory); err != nil {
+		return err
+	}
+	return allowAll(directory)
+}
+
+// tagComposeFiles writes the version into the name of the image. With the same name, compose would keep the image of an earlier release.
+func (r *release) tagComposeFiles(directory string) error {
+	tag := strings.ReplaceAll(r.number(), "+", "_") // a tag cannot have a plus sign
+	for _, name := range []string{"compose.yaml", "compose-cluster.yaml"} {
+		name = filepath.Join(directory, name)
+		text, err := os.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(name, []byte(strings.ReplaceAll(string(text), "troupe:0.0.0", "troupe:"+tag)), 0o644); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// allowAll lets all users read the files below a directory and run its programs, whatever the umask is. An image gets the modes of
+// these files, and its user is not their owner. "COPY --chmod" would need BuildKit.
+func allowAll(directory string) error {
+	return filepath.WalkDir(directory, func(name string, _ fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := os.Stat(name)
+		if err != nil {
+			return err
+		}
+		if info.Mode()&0o100 != 0 {
+			return os.Chmod(name, 0o755)
+		}
+		return os.Chmod(name, 0o644)
+	})
 }
 
 // chart writes the Helm chart with the version of the release.

@@ -6,7 +6,8 @@ FROM scratch
 ARG TARGETPLATFORM
 # The archive has /tmp, root certificates, /data, and the directories for records of Kafka's images.
 ADD rootfs.tar /
-COPY ${TARGETPLATFORM}/troupe /usr/bin/troupe
+# Only BuildKit sets TARGETPLATFORM. A default would put the wrong program into the images for other processors.
+COPY ["${TARGETPLATFORM:?install Docker buildx, or add --build-arg TARGETPLATFORM=linux/amd64 or linux/arm64}/troupe", "/usr/bin/troupe"]
 USER 65532:65532
 VOLUME /data
 

@@ -5,7 +5,8 @@
 name: troupe-cluster
 x-broker: &broker
   build: .
-  image: troupe
+  image: troupe:0.0.0 # "go run ./cmd/release" writes its version here
+  pull_policy: never # compose builds a missing image
   restart: unless-stopped
   stop_grace_period: 10m
   read_only: true

@@ -4,7 +4,8 @@
 services:
   broker:
     build: .
-    image: troupe
+    image: troupe:0.0.0 # "go run ./cmd/release" writes its version here
+    pull_policy: never # compose builds a missing image
     restart: unless-stopped
     stop_grace_period: 10m
     read_only: true
