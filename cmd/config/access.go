@@ -4,15 +4,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
-	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
-	"github.com/troupe-mq/troupe/wire/console"
 )
 
 // The keys for permissions of clients.
@@ -68,25 +63,4 @@ func (c Config) LinksAreOpen() bool { return c.ClusterTLS.Cert == "" || c.Cluste
 // NeedsCertificate reports whether a port admits only clients with a certificate. A port without TLS has a nil configuration.
 func NeedsCertificate(cfg *certs.Config) bool {
 	return cfg != nil && cfg.ClientAuth == tls.RequireAndVerifyClientCert
-}
-
-// CertificateConcerns reads the certificates that a configuration names, for a broker that may not run. It skips the
-// listeners if stores were changed at run time, because the broker may no longer use the configured ones.
-func (c Config) CertificateConcerns(now func() time.Time) (ports []doctor.PortConcerns) {
-	check := func(port string, cfg *certs.Config) {
-		if cfg != nil {
-			ports = append(ports, doctor.PortConcerns{Port: port, Concerns: cfg.Concerns(now)})
-		}
-	}
-	if _, err := os.Stat(filepath.Join(c.Data[0], StoresFile)); err != nil {
-		for i := range c.Listeners {
-			check(c.Listeners[i].Name, c.Listeners[i].TLS)
-		}
-		check(console.Listener, c.AdminSecurity.TLS)
-		check(RegistryListener, c.RegistryTLS)
-	}
-	if cfg, ok := c.ClusterCertificates(); ok {
-		check("cluster", &cfg)
-	}
-	return ports
 }

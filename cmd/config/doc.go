@@ -25,7 +25,8 @@
 //	apply.go         fills a Config; keys.go: checks one key; own_keys.go: the keys that package settings does not have
 //	listeners.go     the ports for clients; address.go: hosts and ports
 //	security.go      TLS and SASL of listeners; jaas.go: their login modules
-//	access.go        the authorizer, open ports and certificates; first_user.go: the users of a new cluster
+//	access.go        the authorizer and open ports; first_user.go: the users of a new cluster
+//	files.go         checks the certificates and keys without a broker
 //	cluster.go       the connections to other brokers; quorum.go: the settings of Kafka's controllers
 //	admin.go         the admin port; schema_registry.go: the registry of the console
 //	registry_port.go the port of the built-in schema registry

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"slices"
 	"strconv"
@@ -28,13 +29,14 @@ func (n *Node) checkObjections(ctx context.Context) error {
 		}
 	}
 	for _, o := range n.cfg.Objections {
-		n.logObjection(o)
+		LogObjection(n.log, o)
 	}
 	return nil
 }
 
-func (n *Node) logObjection(o config.Objection) {
-	n.log.Warn("setting should be changed", "key", o.Key, "reason", o.Problem, "remedy", o.Remedy, "stops_new_broker", o.Refusal)
+// LogObjection writes the warning for an objection.
+func LogObjection(log *slog.Logger, o config.Objection) {
+	log.Warn("setting should be changed", "key", o.Key, "reason", o.Problem, "remedy", o.Remedy, "stops_new_broker", o.Refusal)
 }
 
 // belongsToCluster reports whether a log directory names a cluster, or a running cluster expects this broker. A broker
@@ -119,7 +121,7 @@ func (n *Node) reviewSettings() {
 	list := slices.Concat(n.cfg.ObjectToClusterValues(entries), config.ObjectToRunning(entries))
 	for _, o := range list {
 		if !slices.Contains(n.objections.list, o) {
-			n.logObjection(o)
+			LogObjection(n.log, o)
 		}
 	}
 	n.objections.list = list

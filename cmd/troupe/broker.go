@@ -29,6 +29,7 @@ type brokerFlags struct {
 	logFormat string
 	logLevel  string
 	isReady   bool
+	check     bool
 }
 
 const brokerHelp = `Broker runs a broker until it gets Ctrl-C or SIGTERM. It needs no configuration: with an empty data directory
@@ -73,6 +74,7 @@ func newBroker(environ []string) *cobra.Command {
   troupe broker --data /var/lib/troupe --listen 0.0.0.0:9092 --advertise broker1.example.com:9092
   troupe broker --listen PLAINTEXT://:9092,PLAINTEXT_HOST://:29092 --advertise PLAINTEXT://broker1:9092
   troupe broker --config server.properties --set num.partitions=6
+  troupe broker --config server.properties --check
   troupe broker --config server.properties --first-user admin --first-user-password-file admin.password
   troupe broker --data /disk1 --data /disk2 --admin off
   troupe broker --data b --listen 127.0.0.1:9192 --cluster 127.0.0.1:8946 --admin 127.0.0.1:9744 --join 127.0.0.1:7946
@@ -95,6 +97,9 @@ func newBroker(environ []string) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if flags.isReady && flags.check {
+			return usagef("give --check or --is-ready, not both")
+		}
 		if flags.isReady {
 			return askReady(cmd.Context(), cfg)
 		}
@@ -102,6 +107,9 @@ func newBroker(environ []string) *cobra.Command {
 			log.logger.Info("setting is overridden", "key", o.Key, "origin", o.Origin, "by", o.By)
 		}
 		log.warnOfSettings(cfg)
+		if flags.check {
+			return checkStart(cfg, log.logger, cmd.OutOrStdout())
+		}
 		return refusalAsUsage(serve(cmd.Context(), cfg, log, serviceManager{os.Getenv(managerSocket), log.logger}, cmd.OutOrStdout()))
 	}
 	return cmd
@@ -140,6 +148,7 @@ func (f *brokerFlags) add(cmd *cobra.Command) {
 	set.StringVar(&f.logFormat, "log-format", "text", "`format` of the log: text or json")
 	set.StringVar(&f.logLevel, "log-level", "info", "lowest `level` of the log: debug, info, warn or error")
 	set.BoolVar(&f.isReady, "is-ready", false, "start no broker; exit with 0 if the running broker with these settings is ready")
+	set.BoolVar(&f.check, "check", false, "start no broker; exit with 2 if a broker cannot restart with these settings")
 	completeFlag(cmd, "log-format", "text", "json")
 	completeFlag(cmd, "log-level", "debug", "info", "warn", "error")
 }

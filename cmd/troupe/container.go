@@ -31,7 +31,7 @@ func containerBroker(environ []string, processes fs.FS) (config.Config, bool) {
 		var flags brokerFlags
 		cmd := new(cobra.Command)
 		flags.add(cmd)
-		if cmd.ParseFlags(args[2:]) != nil || flags.isReady {
+		if cmd.ParseFlags(args[2:]) != nil || flags.isReady || flags.check {
 			continue
 		}
 		cfg, err := flags.load(cmd, environ)
