@@ -36,6 +36,10 @@ const (
 	flagLoginPassword = "login-password-file"
 
 	loginPasswordVariable = "TROUPE_LOGIN_PASSWORD"
+
+	// keyPasswordFile names the file with the password in --command-config, so that the settings need not be secret.
+	// Kafka: has no such key.
+	keyPasswordFile = "sasl.password.file"
 )
 
 // The values of security.protocol and sasl.mechanism that the command line supports.
@@ -187,7 +191,11 @@ func userAndPassword(settings map[string]string) (user, password string) {
 func readPasswordLogin(ctx context.Context, std streams, user, file string, settings map[string]string) (client.Login, error) {
 	named, password := userAndPassword(settings)
 	mechanism := settings["sasl.mechanism"]
-	if user != "" && user != named {
+	otherUser := user != "" && user != named
+	if !otherUser && os.Getenv(loginPasswordVariable) == "" {
+		file = cmp.Or(file, settings[keyPasswordFile])
+	}
+	if otherUser {
 		named, password = user, ""
 		if mechanism != "PLAIN" { // PLAIN fits every user, but this user may lack the credential for a mechanism of SCRAM
 			mechanism = ""

@@ -44,6 +44,7 @@ func TestCommandsAuthenticateOverTLS(t *testing.T) {
 		return write(name, []byte("security.protocol=SASL_SSL\nssl.truststore.location="+ca+"\nsasl.mechanism="+mechanism+
 			"\nsasl.jaas.config=org.apache.kafka.common.security."+module+" required username=\"alice\" password=\"s3cret\";\n"))
 	}
+	inFile := write("pod.properties", []byte("security.protocol=SASL_SSL\nssl.truststore.location="+ca+"\nsasl.username=alice\nsasl.password.file="+password))
 	at := "--bootstrap=" + address
 	for _, c := range []struct {
 		name    string
@@ -55,6 +56,8 @@ func TestCommandsAuthenticateOverTLS(t *testing.T) {
 		{"settings of Kafka's tools", []string{"--command-config", properties("client.properties", "PLAIN", "plain.PlainLoginModule")}, exitDone, ""},
 		{"settings with SCRAM", []string{"--command-config", properties("scram.properties", "SCRAM-SHA-512", "scram.ScramLoginModule")}, exitDone, ""},
 		{"another user", []string{"--command-config", properties("other.properties", "PLAIN", "plain.PlainLoginModule"), "--login=bob", "--login-password-file", password}, exitFailed, "SASL_AUTHENTICATION_FAILED"},
+		{"settings with a file for the password", []string{"--command-config", inFile}, exitDone, ""},
+		{"another user than that of the file", []string{"--command-config", inFile, "--login=bob"}, exitUsage, "the password of bob is missing"},
 		{"no user", []string{"--tls-ca", ca}, exitFailed, "--login"},
 		{"no password", []string{"--tls-ca", ca, "--login=alice"}, exitUsage, "the password of alice is missing: give --login-password-file"},
 		{"no certificate authority", []string{"--tls", "--login=alice", "--login-password-file", password}, exitFailed, "--tls-ca"},
