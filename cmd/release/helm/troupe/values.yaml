@@ -5,7 +5,7 @@
 replicaCount: 3
 
 image:
-  repository: troupe
+  repository: ghcr.io/troupe-mq/troupe
   # default: the version of the chart
   tag: ""
   pullPolicy: IfNotPresent
@@ -20,6 +20,10 @@ config: {}
 extraEnvVars: []
 extraVolumes: []
 extraVolumeMounts: []
+# Whether a pod with the new image checks the settings before an upgrade or a rollback changes anything, and at the installation.
+# That pod has the variables, secrets and volumes of a broker. Turn it off if a sidecar supplies files, or for an upgrade that creates
+# a secret itself.
+checkSettings: true
 
 # Encryption for clients and for the console.
 tls:

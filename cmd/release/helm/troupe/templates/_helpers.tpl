@@ -45,3 +45,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{- end -}}
 {{- join "," $addresses -}}
 {{- end -}}
+
+{{- /* "true" if image.tag begins with a lower version than that of the chart. Such an image may lack "troupe broker --check". */ -}}
+{{- define "troupe.olderImage" -}}
+{{- $version := `^v?(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}` -}}
+{{- $image := .Values.image.tag | toString | regexFind $version -}}
+{{- $chart := regexFind $version .Chart.AppVersion -}}
+{{- if and $image $chart (semverCompare (print "<" $chart) $image) }}true{{ end -}}
+{{- end -}}

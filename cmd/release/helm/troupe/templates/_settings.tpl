@@ -128,14 +128,18 @@ The value "config" as JSON, with three dictionaries of texts:
   {{- $listeners = regexReplaceAll `://[^,]*:` $advertised "://:" -}}{{- /* The broker listens on the advertised ports. */ -}}
 {{- end -}}
 {{- $open := list -}}
+{{- $names := dict -}}
 {{- range $listeners | nospace | splitList "," -}}
   {{- $local := regexMatch `(^|/)(localhost|127\.[0-9.]+|\[::1\]):` . -}}
   {{- $port := regexFind `:\d+/*$` . | trimAll ":/" -}}
   {{- if and $port (not $local) (not (has (splitList "://" . | first | upper) $controllers)) -}}
     {{- $open = append $open $port -}}
+    {{- $_ := set $names $port (regexFind `^.*://` . | trimSuffix "://" | upper) -}}
   {{- end -}}
 {{- end -}}
 {{- $_ := set $ports "kafka" (has "9092" $open | ternary "9092" (without $open "9094" | first | default (first $open) | default "9092")) -}}
+{{- $_ := set $ports "kafkaListener" (get $names $ports.kafka | default (include "troupe.protocol" .)) -}}
+{{- $_ := set $ports "ownListeners" (values $names | sortAlpha) -}}
 {{- $_ := set $ports "lacksExternal" (and (not (empty $listeners)) (not (has "9094" $open))) -}}
 {{- toJson $ports -}}
 {{- end -}}
@@ -171,6 +175,14 @@ The value "config" as JSON, with three dictionaries of texts:
   {{- $_ := required "tls.clientAuth needs tls.existingSecret" .Values.tls.existingSecret -}}
   {{- $_ := set $defaults "ssl.client.auth" .Values.tls.clientAuth -}}
   {{- $_ := set $defaults "ssl.truststore.location" "/run/secrets/troupe/tls/ca.crt" -}}
+  {{- /* Kafka ignores the general key for a listener with logins. So the broker warns unless the listener has the key, too. */ -}}
+  {{- $overridden := or (include "troupe.given" (list . "ssl.client.auth")) (toJson .Values.extraEnvVars | contains "SSL_CLIENT_AUTH") -}}
+  {{- range $ports.ownListeners | default (regexReplaceAll `://[^,]*` $listeners "" | splitList ",") -}}
+    {{- $name := . | default $protocol -}}
+    {{- if and (not $overridden) (has $name (list "SASL_SSL" "SASL_SSL_EXTERNAL")) -}}
+      {{- $_ := set $defaults (printf "listener.name.%s.ssl.client.auth" (lower $name)) $.Values.tls.clientAuth -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
 {{- if (.Values.auth).existingSecret -}}
   {{- $_ := set $defaults "sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256" -}}
@@ -207,7 +219,7 @@ The value "config" as JSON, with three dictionaries of texts:
 
 {{- /* The variables with settings as JSON, by name. It leaves out those that would hide a variable in extraEnvVars. */ -}}
 {{- define "troupe.variables" -}}
-{{- $variables := dict -}}
+{{- $variables := dict "TROUPE_COMMAND_CONFIG" "/etc/troupe/client.properties" -}}
 {{- range $key, $value := include "troupe.defaults" . | fromJson -}}
   {{- $_ := set $variables (print "TROUPE_DEFAULT_" (include "troupe.variable" $key)) $value -}}
 {{- end -}}
@@ -229,3 +241,34 @@ The value "config" as JSON, with three dictionaries of texts:
 {{- with (.Values.interBroker).gossipSecret }}{{ $_ := set $secrets "gossip" . }}{{ end -}}
 {{- toJson $secrets -}}
 {{- end -}}
+
+{{- /* The settings with which the command troupe connects inside of a pod. It finds the address by itself. They name only the paths of secrets. */ -}}
+{{- define "troupe.client" -}}
+{{- $ports := include "troupe.ports" . | fromJson }}
+{{- $protocol := regexFind `^(SASL_)?(SSL|PLAINTEXT)` $ports.kafkaListener | default "PLAINTEXT" }}
+{{- range include "troupe.given" (list . "listener.security.protocol.map") | upper | nospace | splitList "," | reverse }}
+  {{- if hasPrefix (print $ports.kafkaListener ":") . }}{{ $protocol = splitList ":" . | last }}{{ end }}
+{{- end }}
+security.protocol={{ $protocol }}
+{{- if and (hasSuffix "SSL" $protocol) (.Values.tls).existingSecret }}
+ssl.truststore.location=/run/secrets/troupe/tls/ca.crt
+{{- if eq (toString .Values.tls.clientAuth) "required" }}
+ssl.keystore.location=/run/secrets/troupe/tls/tls.crt,/run/secrets/troupe/tls/tls.key
+{{- end }}
+{{- end }}
+{{- if and (hasPrefix "SASL" $protocol) (.Values.auth).existingSecret }}
+sasl.username={{ .Values.auth.user | default "admin" }}
+sasl.password.file=/run/secrets/troupe/auth/password
+{{- end }}
+{{- end -}}
+
+{{- /* The files in /etc/troupe, as the data of a ConfigMap. */ -}}
+{{- define "troupe.files" }}
+# The first line changes with replicaCount. It is not part of the pods' template, so that scaling restarts no broker. A later line
+# with the same key wins.
+server.properties: |
+  cluster.join={{ include "troupe.join" . }}
+  {{- include "troupe.properties" . | trim | nindent 2 }}
+client.properties: |
+  {{- include "troupe.client" . | trim | nindent 2 }}
+{{- end }}

@@ -1,11 +1,14 @@
 {{- $external := .Values.externalAccess }}
 {{- $ports := include "troupe.ports" . | fromJson }}
-{{- $secrets := include "troupe.secrets" . | fromJson }}
 {{- if eq (include "troupe.given" (list . "probe.listener") | lower) "off" }}
 {{- fail "probe.listener=off would let every probe of Kubernetes fail: remove it" }}
 {{- end }}
 {{- if and $external.enabled (eq $external.type "NodePort") (gt (int .Values.replicaCount) 10) }}
 {{- fail "externalAccess.type=NodePort supports ten brokers: set LoadBalancer for more" }}
+{{- end }}
+{{- /* The check of the settings has no data, so it cannot see that a volume belongs to another broker. */}}
+{{- if and (gt (int .Values.replicaCount) 1) (include "troupe.given" (list . "broker.id" "node.id") | regexMatch `^\d+$`) }}
+{{- fail "node.id or broker.id gives all brokers the same id: remove it" }}
 {{- end }}
 {{- /* A mistake such as tls.enabled=true must not start open brokers. */}}
 {{- range $name, $known := dict "tls" (list "existingSecret" "clientAuth") "auth" (list "existingSecret" "user") "interBroker" (list "existingSecret" "gossipSecret") }}
@@ -42,22 +45,7 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ include "troupe.serviceAccount" . }}
-      automountServiceAccountToken: false
-      # Otherwise, Kubernetes sets variables for each service, such as TROUPE_0_EXTERNAL_PORT. The broker would take them for settings.
-      enableServiceLinks: false
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -73,41 +61,15 @@ spec:
             matchLabels: {{- include "troupe.selector" $ | nindent 14 }}
         {{- end }}
         {{- end }}
-      securityContext:
-        {{- if .Values.podSecurityContext }}
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-        {{- else }}
-        runAsNonRoot: true
-        {{- /* OpenShift assigns these ids, and refuses a pod that asks for others. */}}
-        {{- if not (.Capabilities.APIVersions.Has "security.openshift.io/v1") }}
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        {{- end }}
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
-        {{- end }}
+      {{- include "troupe.pod" . | trim | nindent 6 }}
       containers:
         - name: troupe
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default (replace "+" "_" .Chart.AppVersion) }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "troupe.container" . | trim | nindent 10 }}
           args: [broker, --config, /etc/troupe/server.properties]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
-            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
-            # Records stay in /data, even if another volume is mounted where Kafka's images keep theirs.
-            - {name: TROUPE_IMAGE_ROOT, value: ""}
-            {{- range $name, $value := include "troupe.variables" . | fromJson }}
-            - {name: {{ $name }}, value: {{ quote $value }}}
-            {{- end }}
-            {{- with .Values.extraEnvVars }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "troupe.env" . | trim | nindent 12 }}
           ports:
             - {name: kafka, containerPort: {{ $ports.kafka }}}
             - {name: external, containerPort: 9094}
@@ -132,31 +94,13 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 3
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/troupe}
-            - {name: troupe-run, mountPath: /run/troupe}
-            {{- range $directory, $_ := $secrets }}
-            - {name: troupe-{{ $directory }}, mountPath: /run/secrets/troupe/{{ $directory }}, readOnly: true}
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
       volumes:
         - name: config
           configMap: {name: {{ include "troupe.fullname" . }}}
-        - name: troupe-run
-          emptyDir: {}
-        {{- range $directory, $secret := $secrets }}
-        - name: troupe-{{ $directory }}
-          secret: {secretName: {{ quote $secret }}}
-        {{- end }}
+        {{- include "troupe.volumes" . | trim | nindent 8 }}
         {{- if not .Values.persistence.enabled }}
         - name: data
           emptyDir: {}
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
         {{- end }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
