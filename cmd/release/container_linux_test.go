@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -168,3 +169,16 @@ func (c *container) await(what string, holds func() bool) {
 		}
 	}
 }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// hasOwnNetwork reports whether the process began in an empty network namespace, which the tests may change.
+var hasOwnNetwork = sync.OnceValue(func() bool {
+	addresses, err := net.InterfaceAddrs()
+	return err == nil && len(addresses) == 0
+})
