@@ -1,12 +1,14 @@
 # Three brokers. The cluster survives the failure of any one of them. Programs on this machine connect to
 # localhost:9092,localhost:9192,localhost:9292, and other containers to broker-1:29092,broker-2:29092,broker-3:29092.
 #
-#   docker compose --file dist/container/compose-cluster.yaml up --wait
+#   docker compose --file dist/container/compose-cluster.yaml up --wait --no-recreate
+#
+# With a new release, this command keeps the running version, and without --no-recreate it restarts all brokers at once. The
+# section "Compose" of cmd/OPERATING.md has the commands that upgrade one broker after the other.
 name: troupe-cluster
 x-broker: &broker
-  build: .
   image: troupe:0.0.0 # "go run ./cmd/release" writes its version here
-  pull_policy: never # compose builds a missing image
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 10m
   read_only: true
@@ -17,6 +19,7 @@ x-cluster: &cluster
 services:
   broker-1:
     <<: *broker
+    build: . # only here: each service would build an image with another id, and the next "up" would restart all brokers
     ports:
       - 127.0.0.1:9092:9092
       - 127.0.0.1:9644:9644
