@@ -188,7 +188,7 @@ func failedFetch(err error, leader wire.LeaderHint) wire.Fetched {
 // preferred returns an in-sync follower in the client's rack. It returns nil if the client should fetch from the
 // leader: the leader is in that rack too, or no follower is. The parameter "lacking" has the followers whose logs start
 // above the leader's log start: preferred never returns one of them. All other in-sync replicas have every record
-// from the leader's log start to the high watermark.
+// from the leader's log start to the high watermark. A follower with a stale name is left out, since clients may not reach it.
 //
 // Kafka: if several followers are in the rack, the leader chooses the one with the largest log end offset. The log ends
 // of in-sync followers rarely differ much, so Troupe spreads the partitions over all these followers.
@@ -203,7 +203,7 @@ func preferred(image *metadata.Local, f *wire.Fetch, lacking []wire.BrokerID) *w
 		case !known || broker.Rack != f.Rack || broker.Fenced || !broker.HasListener(f.Listener) || slices.Contains(lacking, id):
 		case id == image.Self || id == state.Leader:
 			return nil
-		default:
+		case !broker.StaleName:
 			near = append(near, id)
 		}
 	}

@@ -31,7 +31,7 @@ func (c BalanceLeaders) Decide(img *Image, env Env) Decision {
 	}
 	to := make(map[wire.BrokerID]bool, len(c.To))
 	for _, id := range c.To {
-		to[id] = img.usable(id) && !img.broker(id).Draining
+		to[id] = img.usable(id) && !img.broker(id).Draining && !img.hasStaleName(id)
 	}
 	var changes []PartitionChange
 	for t, p := range img.ledByOthers() {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,9 +10,10 @@ import (
 )
 
 // CatchUp decides whether a broker has caught up since its start, so that a rolling update may stop the next broker. The
-// broker has caught up once its replicas are in the ISRs, and it votes on the metadata log if the voters need it.
+// broker has caught up once its replicas are in the ISRs, it votes on the metadata log if the voters need it, and clients can
+// resolve its name (stale_names.go).
 //
-// The broker waits only for its own replicas and its own vote, never for another broker to start or to catch up. So brokers
+// The broker waits only for its own replicas, vote and name, never for another broker to start or to catch up. So brokers
 // that start together cannot wait for each other, and a broker that is gone for ever blocks no other one.
 //
 // The broker waits once. A replica that falls behind later does not count: a slow leader would otherwise make all its
@@ -43,7 +45,7 @@ func (c *CatchUp) Check(img *Image, id wire.BrokerID, incarnation wire.Incarnati
 	}
 	postponed, err := c.checkReplicas(img, id)
 	if err == nil && !c.passed {
-		err = img.checkVote(b, quorum)
+		err = cmp.Or(img.checkVote(b, quorum), img.checkName(b))
 	}
 	if err == nil {
 		c.passed, c.postponed = true, postponed

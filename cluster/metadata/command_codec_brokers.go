@@ -33,11 +33,16 @@ func (c *RegisterBroker) fields(f *codec) {
 	texts(f, &c.Replaced)
 	number(f, &c.MetadataVersion)
 	list(f, &c.Endpoints, endpoint)
-	if f.includes(len(c.Starts) > 0 || c.SchemaRegistry) {
+	located := c.IP != ""
+	if f.includes(len(c.Starts) > 0 || c.SchemaRegistry || located) {
 		list(f, &c.Starts, (*DirectoryStarts).fields)
 	}
-	if f.includes(c.SchemaRegistry) {
+	if f.includes(c.SchemaRegistry || located) {
 		f.bool(&c.SchemaRegistry)
+	}
+	if f.includes(located) {
+		text(f, &c.IP)
+		f.bool(&c.NewPod)
 	}
 }
 

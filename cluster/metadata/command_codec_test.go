@@ -42,6 +42,7 @@ func everyCommand() []struct {
 			ID: 3, Incarnation: 1 << 63, Directories: []DirectoryID{"a", "b"}, Host: "h", Port: 9092, ClusterAddress: "h:1",
 			Rack: "r", BootID: "boot", RaftID: 1 << 62, LostDurable: tp, Fenced: true, MetadataVersion: 3, Replaced: []DirectoryID{"c"}, SchemaRegistry: true,
 			Endpoints: someEndpoints(), Starts: []DirectoryStarts{{Directory: "a", Incarnations: []wire.Incarnation{7, 1 << 63}}},
+			IP: "10.0.0.1", NewPod: true,
 		}, RegisteredBroker{Err: err, ID: 3}},
 		{ChangeBrokers{Brokers: []BrokerState{{ID: 1, Epoch: 2, Fenced: true, ShuttingDown: true, Why: "w"}}}, nil},
 		{AllocateProducerIDs{Broker: 1, Count: 5}, AllocatedProducerIDs{Err: err, First: 1 << 40, Count: 5}},

@@ -139,7 +139,7 @@ func (r *Registration) equal(o *Registration) bool {
 		slices.Equal(r.Directories, o.Directories) && r.Host == o.Host && r.Port == o.Port &&
 		r.ClusterAddress == o.ClusterAddress && r.Rack == o.Rack && r.BootID == o.BootID &&
 		r.RaftID == o.RaftID && r.Fenced == o.Fenced && r.ShuttingDown == o.ShuttingDown && r.Draining == o.Draining &&
-		r.Gone == o.Gone && r.DrainRate == o.DrainRate &&
+		r.Gone == o.Gone && r.DrainRate == o.DrainRate && r.IP == o.IP && r.StaleName == o.StaleName &&
 		r.MetadataVersion == o.MetadataVersion && slices.Equal(r.Endpoints, o.Endpoints)
 }
 

@@ -13,6 +13,7 @@ type rules struct {
 	damaged      func(p *partition) ReplicaSet // replicas that cannot read all committed records
 	onOlderCopy  func(p *partition) ReplicaSet // replicas for whose right disks the election waits
 	started      func(wire.BrokerID) bool      // Env.JustStarted
+	staleName    func(wire.BrokerID) bool      // whether clients may be unable to connect to a broker
 	comparesAll  bool                          // whether replicas in the ELR, and short replicas, compare their logs
 	restoring    bool                          // whether a running restore has created the topic
 	recovered    bool                          // whether the cluster was recovered since that restore began
@@ -32,7 +33,7 @@ func (img *Image) rulesOf(t *topic, env Env, of availabilityFunc) rules {
 		availability: env.withSilence(of), minISR: img.minISR(t), unclean: img.uncleanElection(t),
 		needsReports: img.metadataVersion() >= versionReports, reports: img.reportOf, damaged: img.damagedOf,
 		onOlderCopy: img.onOlderCopy, started: env.JustStarted, comparesAll: img.metadataVersion() >= versionShortReplicas,
-		restoring: img.restore.has(t), recovered: img.restore.recoveryEpoch != img.recoveryEpoch,
+		restoring: img.restore.has(t), recovered: img.restore.recoveryEpoch != img.recoveryEpoch, staleName: img.hasStaleName,
 	}
 }
 
@@ -140,7 +141,13 @@ func (r *rules) electPreferred(p *partition) bool {
 	return true
 }
 
+// firstUsable returns the first candidate that can lead, or noLeader. Replicas on brokers with stale names come last.
 func (r *rules) firstUsable(p *partition, candidates ReplicaSet) int8 {
+	for i, id := range p.replicas {
+		if candidates.has(i) && !r.staleName(id) && r.availability(p, i) == usable {
+			return int8(i)
+		}
+	}
 	return r.firstAtLeast(p, candidates, usable)
 }
 

@@ -155,6 +155,8 @@ func (l *Liveness) Heartbeat(m *wire.Heartbeat, img *Image, now time.Time) (wire
 		return reply, ChangeBrokers{Brokers: []BrokerState{state}}
 	case wasSilent || settles:
 		return reply, ElectReported{Patient: true} // partitions may have waited for this broker
+	case b.StaleName && ready && now.Sub(s.readyAt) >= staleNameTime:
+		return reply, TrustName{Broker: b.ID, Incarnation: b.Incarnation}
 	}
 	return reply, nil
 }

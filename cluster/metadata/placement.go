@@ -110,8 +110,9 @@ func (img *Image) validateAssignment(assignment [][]wire.BrokerID, factor int) e
 }
 
 // newPartitions returns the first state of new partitions. All usable replicas are in sync, since the logs are empty,
-// and the first of them leads. Each broker uses its log directories in turn. The metadata log has the directory of each
-// replica. So a broker that restarts without one of its disks knows which replicas it lacks.
+// and the first of them leads. Replicas on brokers with stale names come last. Each broker uses its log directories in turn.
+// The metadata log has the directory of each replica. So a broker that restarts without one of its disks knows which
+// replicas it lacks.
 func (img *Image) newPartitions(number TopicNumber, first int, assignment [][]wire.BrokerID) []NewPartition {
 	list := make([]NewPartition, len(assignment))
 	for i, replicas := range assignment {
@@ -122,7 +123,7 @@ func (img *Image) newPartitions(number TopicNumber, first int, assignment [][]wi
 				continue
 			}
 			p.ISR |= 1 << j
-			if p.Leader == wire.NoBroker {
+			if p.Leader == wire.NoBroker || img.hasStaleName(p.Leader) && !img.hasStaleName(id) {
 				p.Leader = id
 			}
 		}

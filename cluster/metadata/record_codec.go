@@ -133,6 +133,7 @@ var newRecords = [256]func() Record{
 	KindClaimChanged:         newRecord[ClaimChanged],
 	KindRegistryChanged:      newRecord[RegistryChanged],
 	KindDefaultsChanged:      newRecord[DefaultsChanged],
+	KindBrokerLocated:        newRecord[BrokerLocated],
 
 	KindACLsChanged:             newRecord[ACLsChanged],
 	KindQuotasChanged:           newRecord[QuotasChanged],

@@ -81,6 +81,7 @@ func everyRecord() []Record {
 		&PinsChanged{Pinned: []TopicNumber{5}, Released: []TopicNumber{9, 70_000}, ClientMovedAt: 1_790_000_000_123},
 		&BrokerMarked{Broker: 1, Epoch: 4, Gone: true, Directories: []DirectoryMarks{{Gone: true}, {Cordoned: true}, {Full: true}}},
 		&DrainThrottled{Broker: 1, Epoch: 4, Rate: 1 << 33},
+		&BrokerLocated{Broker: 1, Incarnation: 1 << 63, IP: "10.0.0.1", StaleName: true},
 		&BackupsChanged{Backups{
 			Order: BackupOrder{BeginBackup{wire.CreateBackup{Exclude: []string{"t*"}, Full: true}, 7}, 3, someBackup().Time}, Running: true,
 			Last: someBackup(), Base: "b", LastNumber: 1, Failed: wire.FailedBackup{Number: 2, Time: someBackup().Time, Why: "full"},

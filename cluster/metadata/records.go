@@ -55,6 +55,8 @@ const (
 	KindQuotasChanged           Kind = 48
 	KindCredentialChanged       Kind = 56
 	KindCredentialSecretCreated Kind = 57
+
+	KindBrokerLocated Kind = 72
 )
 
 // DirectoryID identifies a log directory of a broker. It is stored in the directory's meta.json.

@@ -49,6 +49,10 @@ type RegisterBroker struct {
 	Starts []DirectoryStarts
 	// SchemaRegistry is whether the broker has the setting schema.registry.listen.
 	SchemaRegistry bool
+	// IP is the broker's own address. It is "" if the broker advertises no host name to clients, or is too old to send it.
+	IP string
+	// NewPod is whether this process is the first one of a pod. The name of a pod does not exist while the pod is being replaced.
+	NewPod bool
 }
 
 // RegisteredBroker answers a RegisterBroker.
@@ -97,6 +101,7 @@ func (c RegisterBroker) Decide(img *Image, env Env) Decision {
 	if old != nil {
 		records = newRestart(c, img, old, registered).records(env)
 	}
+	records = append(records, c.locate(img, old)...)
 	return Decision{Records: append(records, img.noteRegistryPort(c.ID, c.SchemaRegistry)...), Reply: RegisteredBroker{ID: c.ID}}
 }
 
@@ -117,7 +122,7 @@ func (c RegisterBroker) validate(img *Image) error {
 		return wire.Errorf(wire.InvalidRegistration, "broker id %d is below zero", c.ID)
 	case c.Host == "" || len(c.Host) > maxAddressLength || c.Port < 1 || c.Port > 65535:
 		return wire.Errorf(wire.InvalidRegistration, "%.300q port %d is not a valid address for clients", c.Host, c.Port)
-	case len(c.ClusterAddress) > maxAddressLength || len(c.Rack) > maxAddressLength || len(c.BootID) > maxAddressLength:
+	case max(len(c.ClusterAddress), len(c.IP), len(c.Rack), len(c.BootID)) > maxAddressLength:
 		return wire.Errorf(wire.InvalidRegistration, "an address, rack or boot id has more than %d bytes", maxAddressLength)
 	case len(c.Directories) == 0 || len(c.Directories) > maxDirectories:
 		return wire.Errorf(wire.InvalidRegistration, "a broker has 1 to %[2]d log directories, not %[1]d", len(c.Directories), maxDirectories)
@@ -194,7 +199,7 @@ func (c RegisterBroker) repeats(old *Registration) bool {
 		ID: c.ID, Epoch: old.Epoch, Incarnation: c.Incarnation, Directories: old.Directories,
 		Host: c.Host, Port: c.Port, ClusterAddress: c.ClusterAddress, Rack: c.Rack, BootID: c.BootID,
 		RaftID: c.RaftID, Fenced: old.Fenced, ShuttingDown: old.ShuttingDown, Draining: old.Draining,
-		Gone: old.Gone, DrainRate: old.DrainRate,
+		Gone: old.Gone, DrainRate: old.DrainRate, IP: old.IP, StaleName: old.StaleName,
 		MetadataVersion: c.MetadataVersion, Endpoints: c.Endpoints,
 	}
 	if c.RaftID == 0 {

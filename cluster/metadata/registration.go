@@ -62,6 +62,8 @@ type Registration struct {
 	// Endpoints has the address of each listener for clients, sorted by listener. It is empty if the broker or the controller ran an older
 	// version that supports only one listener.
 	Endpoints []wire.Endpoint
+	IP        string // see RegisterBroker.IP; "" if unknown
+	StaleName bool   // clients may be unable to resolve the host names of the broker: see stale_names.go
 }
 
 // Directory is a log directory of a broker.

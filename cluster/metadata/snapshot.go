@@ -15,7 +15,8 @@ import (
 //	[version, index, cluster, counters, features, brokers, removed directories,
 //	 topics, cluster configurations, broker configurations, reports,
 //	 [ACLs, quotas, secret, credentials], events, deleted topics, [moves, pins, marks of brokers],
-//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors], claim to the stores, schema registry]
+//	 backups, restore, [heads of tiers, dropped tiers], [skipped producer ids, mirrors], claim to the stores, schema registry,
+//	 IP addresses of brokers]
 //
 // The counters are the next broker id, topic number and producer id. The reports say where the logs of replicas end; unclean
 // elections use them.
@@ -208,7 +209,8 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	list(f, &img.brokerConfigs, (*brokerConfig).fields)
 	list(f, reports, (*report).fields)
 	// The remaining parts are written up to the last one that has content.
-	withSchemas := len(img.schemas.Servers) > 0 || img.schemas.Owned != 0 || img.schemas.Seed != 0
+	withLocations := len(img.locations()) > 0
+	withSchemas := withLocations || len(img.schemas.Servers) > 0 || img.schemas.Owned != 0 || img.schemas.Seed != 0
 	withClaim := withSchemas || img.claim != StoreClaim{}
 	withMirrors := withClaim || len(img.mirrors) > 0 || img.producerIDs != ProducerIDsSkipped{}
 	withTiers := withMirrors || img.tiers.heads.len()+img.tiers.dropped.len() > 0
@@ -243,6 +245,9 @@ func (img *Image) fields(f *codec, topics *[]*topic, reports *[]report) {
 	}
 	if f.includes(withSchemas) {
 		f.structure(img.schemas.fields)
+	}
+	if f.includes(withLocations) {
+		img.locationFields(f)
 	}
 }
 

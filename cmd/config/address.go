@@ -160,6 +160,23 @@ func firstAddress(ips []netip.Addr, suitable func(netip.Addr) bool) (first netip
 	return first, found
 }
 
+// AddressBehindNames returns the IP address by which the cluster notices that the advertised host names of a broker must
+// resolve to something new. That is the address to which the port for clients is bound, or else an address of the machine.
+// The result is "" if clients need no DNS to connect to the endpoints.
+func AddressBehindNames(endpoints []wire.Endpoint, bound netip.Addr, local []net.Addr) string {
+	needsDNS := func(e wire.Endpoint) bool {
+		_, err := netip.ParseAddr(e.Host)
+		return err != nil && !wire.IsLoopback(e.Host)
+	}
+	switch {
+	case !slices.ContainsFunc(endpoints, needsDNS):
+		return ""
+	case bound.IsValid() && !bound.Unmap().IsUnspecified():
+		return bound.Unmap().String()
+	}
+	return machineAddress(local).String()
+}
+
 // AnnouncedAddress returns the IP address that gossip announces for the advertised host name. The other parameters are
 // the addresses of this name, the address to which the cluster port is bound, and the addresses of the machine.
 //

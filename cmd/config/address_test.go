@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 func TestGossipAnnouncesNoLoopbackAddressForNameOfMachine(t *testing.T) {
@@ -30,6 +32,22 @@ func TestGossipAnnouncesNoLoopbackAddressForNameOfMachine(t *testing.T) {
 		_, local := addresses(c.local)
 		if got := AnnouncedAddress(c.host, resolved, netip.MustParseAddr(c.bound), local); got.String() != c.want {
 			t.Errorf("announced address for %+v = %s", c, got)
+		}
+	}
+}
+
+func TestAddressBehindNamesIsEmptyUnlessClientsNeedDNS(t *testing.T) {
+	local := []net.Addr{&net.IPNet{IP: net.IPv4(10, 0, 0, 7), Mask: net.CIDRMask(24, 32)}}
+	for _, c := range []struct{ first, second, bound, want string }{
+		{"localhost", "192.0.2.1", "0.0.0.0", ""},
+		{"2001:db8::1", "127.0.0.1", "::", ""},
+		{"localhost", "broker-1", "0.0.0.0", "10.0.0.7"},
+		{"broker-1", "192.0.2.1", "::", "10.0.0.7"},
+		{"broker-1", "broker-1", "10.0.1.8", "10.0.1.8"},
+	} {
+		endpoints := []wire.Endpoint{{Host: c.first}, {Host: c.second}}
+		if got := AddressBehindNames(endpoints, netip.MustParseAddr(c.bound), local); got != c.want {
+			t.Errorf("address behind the names for %+v = %q", c, got)
 		}
 	}
 }

@@ -46,7 +46,8 @@ var ownKeys = map[string]ownKey{
 	},
 	KeyRejoinMarker: {
 		doc: "A file that the broker creates at each start, outside of its log directories. If the cluster has removed the broker and " +
-			"the file is missing, the broker sets its logs aside and joins as a new broker. For volumes that outlive their pods.",
+			"the file is missing, the broker sets its logs aside and joins as a new broker. For volumes that outlive their pods. " +
+			"A missing file also shows that the pod is new, so that leaderships wait for caches of the DNS.",
 		set: func(*Config, string, reader) error { return nil }, // the broker takes the value from Config.Static
 	},
 	KeyClusterKeyFile: {

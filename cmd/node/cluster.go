@@ -99,12 +99,14 @@ func (n *Node) newRegistration() (metadata.RegisterBroker, error) {
 	if configured, ok := n.cfg.NodeID(); ok {
 		id = configured
 	}
+	local, _ := net.InterfaceAddrs()                                                        // after an error, the machine's address is 127.0.0.1
+	bound, _ := netip.ParseAddrPort(n.clients[n.cfg.MainListener()].socket.Addr().String()) // after an error, the machine's address counts
 	return metadata.RegisterBroker{
 		MetadataVersion: metadata.LatestMetadataVersion,
 		ID:              id, Incarnation: n.incarnation, Directories: directories, Replaced: replaced,
 		Host: main.Host, Port: main.Port, Endpoints: endpoints,
 		ClusterAddress: n.clusterAddress, Rack: n.cfg.Static[config.KeyRack], BootID: boot, Fenced: true, Starts: n.recordStart(),
-		SchemaRegistry: n.schemas.socket != nil,
+		SchemaRegistry: n.schemas.socket != nil, IP: config.AddressBehindNames(endpoints, bound.Addr(), local), NewPod: n.isInNewPod(),
 	}, nil
 }
 

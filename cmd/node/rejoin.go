@@ -44,14 +44,20 @@ func (n *Node) writeRejoinMarker(context.Context) error {
 	return f.Close()
 }
 
+// isInNewPod reports whether a marker is configured, and no earlier process has created it.
+func (n *Node) isInNewPod() bool {
+	marker := n.cfg.Static[config.KeyRejoinMarker]
+	if marker == "" {
+		return false
+	}
+	_, err := n.opts.FS.Stat(marker)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 // rejoinIfRemoved returns the given error of a registration, unless the broker may rejoin. Then it saves that decision, and
 // returns errRejoin.
 func (n *Node) rejoinIfRemoved(refusal error) error {
-	marker := n.cfg.Static[config.KeyRejoinMarker]
-	if marker == "" || len(n.cfg.Join) == 0 || !metadata.IsRemovedDirectory(refusal) {
-		return refusal
-	}
-	if _, err := n.opts.FS.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
+	if len(n.cfg.Join) == 0 || !metadata.IsRemovedDirectory(refusal) || !n.isInNewPod() {
 		return refusal
 	}
 	if err := writeJSON(n.opts.FS, n.bootstrapFileName(), savedRemoval{n.dirs[0].Identity().DirectoryID}); err != nil {

@@ -83,3 +83,17 @@ func TestDecisionAboutAnotherDirectoryEmptiesNothing(t *testing.T) {
 		t.Errorf("start = %v, files = %q; want the partition kept", err, namesIn(t, disk, "/a"))
 	}
 }
+
+func TestOnlyFirstProcessOfPodIsInNewPod(t *testing.T) {
+	n := &Node{opts: Options{FS: crashfs.New()}}
+	if n.isInNewPod() {
+		t.Error("a broker without a configured marker is in a new pod")
+	}
+	n.cfg.Static = map[string]string{config.KeyRejoinMarker: "/registered"}
+	if !n.isInNewPod() {
+		t.Error("a broker whose marker is missing is not in a new pod")
+	}
+	if err := n.writeRejoinMarker(t.Context()); err != nil || n.isInNewPod() {
+		t.Errorf("creation of the marker = %v, and then in a new pod = %t; want nil and false", err, n.isInNewPod())
+	}
+}

@@ -88,7 +88,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           # Updates and the disruption budget stop the next broker only when this one is ready. So a pod is ready only after its
-          # replicas have caught up.
+          # replicas have caught up, and caches of the DNS have its new address.
           readinessProbe:
             httpGet: {path: /insyncz, port: probe}
             periodSeconds: 5
