@@ -70,8 +70,8 @@ func (c chart) loadImage(r release, version string) {
 	c.load(image)
 }
 
-// want ends the test unless the output of a script has all texts. It returns the output.
-func (c chart) want(script string, texts ...string) string {
+// want ends the test unless the output of a script has all texts.
+func (c chart) want(script string, texts ...string) {
 	c.t.Helper()
 	output := c.run("exec 2>&1; " + script)
 	for _, text := range texts {
@@ -79,7 +79,6 @@ func (c chart) want(script string, texts ...string) string {
 			c.t.Fatalf("output of %s = %s\nwant %q in it", script, output, text)
 		}
 	}
-	return output
 }
 
 // wantRefusal ends the test unless a command fails and names the key.
