@@ -31,5 +31,6 @@
 //	admin.go         the admin port; schema_registry.go: the registry of the console
 //	registry_port.go the port of the built-in schema registry
 //	stores.go        the stores for backups and tiered topics
+//	temporary.go     log directories and stores that the system cleans, which the service of systemd refuses
 //	secure_plan.go   the changes that close the open ports of a broker; secure_ports.go: free ports for them
 package config

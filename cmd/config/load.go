@@ -104,6 +104,9 @@ func (l *loader) load(sources Sources) (Config, error) {
 	config.scramUsers, config.FirstTopics, config.InImage = users, topics, l.root != ""
 	l.objectToZooKeeper(config)
 	l.objectToDirectories(config.Data)
+	if err := l.checkServiceDirectories(config); err != nil {
+		return Config{}, l.hideInError(err)
+	}
 	l.hideInConfig(&config)
 	config.Unknown = slices.DeleteFunc(unknown, func(name string) bool { return slices.Contains(l.used, name) })
 	config.Overridden = l.overridden

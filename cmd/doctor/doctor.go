@@ -1,6 +1,7 @@
 // Package doctor has the rules of the command troupe doctor: they find what an operator should change on a machine and in a cluster.
 //
 //	machine.go, measure*.go   a machine: open files, memory, clock and disks
+//	temporary.go              log directories and stores that the system cleans
 //	machines.go               the machines of running brokers, and differences between their clocks
 //	cluster.go                a cluster: addresses of the brokers, partitions, replicas, versions
 //	balance.go                empty and overloaded brokers, and what keeps the cluster from balancing itself

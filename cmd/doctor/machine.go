@@ -21,6 +21,8 @@ type Machine struct {
 	Disks   []Disk
 	Strays  []wire.Stray
 	Tiered  bool // the broker may have replicas of tiered topics
+
+	Temporary []Temporary
 }
 
 // Disk has the facts about a log directory and about its file system.
@@ -85,6 +87,7 @@ func CheckMachine(m *Machine) (findings []Finding) {
 			})
 		}
 	}
+	findings = append(findings, checkTemporary(m)...)
 	for _, stray := range m.Strays {
 		size := fmt.Sprintf("%d bytes", stray.Bytes)
 		if stray.Bytes >= 1<<20 {
@@ -121,7 +124,7 @@ func checkDisk(d *Disk, tiered bool) (findings []Finding) {
 	}
 	const elsewhere = "log.dirs=/var/lib/troupe"
 	switch {
-	case slices.Contains(volatileFileSystems, d.FileSystem):
+	case IsVolatile(d.FileSystem):
 		add(Finding{
 			Problem: "the directory is in memory (" + d.FileSystem + "), so all records are lost when the machine restarts",
 			Mend:    elsewhere, Where: "configuration of the broker",

@@ -141,7 +141,7 @@ var mayImport = map[string][]string{
 	"cmd/markdown":   {},
 	"cmd/config": {
 		"wire", "wire/amount", "wire/certs", "wire/console", "wire/sasl", "wire/schema", "wire/web", "storage", "storage/objects",
-		"cluster/gossip", "cluster/metadata", "cluster/settings", "actors", "actors/backup", "actors/tier", "cmd/doctor", "cmd/input",
+		"cluster/gossip", "cluster/metadata", "cluster/settings", "actors", "actors/backup", "actors/tier", "storage/disk", "cmd/doctor", "cmd/input",
 	},
 	"cmd/node": {
 		"storage/objects", "cmd/config", "cmd/exposition", "cmd/doctor", "wire", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/registry", "wire/certs", "wire/sasl", "wire/throttle",

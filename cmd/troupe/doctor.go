@@ -63,6 +63,7 @@ func newDoctor(std streams) *cobra.Command {
 checks the machines of the running brokers: open files, memory, the clock, and the disks with their file systems. The
 brokers report the limits that they really have, whatever the limits of this shell are. Doctor also names the logs that
 brokers have set aside, with their sizes, the settings that a broker objects to, and empty or overloaded brokers.
+It names log directories and stores that the system cleans, such as those in /tmp.
 It finds certificates and authorities that are missing, have expired, or expire soon.
 It shows the age of the last good backup, and finds a schedule of backups that fails.
 If the brokers have a remote.storage.url, each of them puts, gets, lists and deletes a small object there. This also
@@ -202,9 +203,10 @@ func printFindings(w io.Writer, result *doctorJSON) error {
 // examineMachine collects the facts about this machine, and checks the settings of its broker. Without --data, it takes
 // the data directories from the environment, the configuration file or the default.
 func examineMachine(data []string, configFile string, now func() time.Time) (_ *doctor.Machine, settings []doctor.Finding, _ error) {
+	var cfg config.Config
 	if len(data) == 0 || configFile != "" {
-		cfg, err := config.Load(config.Sources{Environ: os.Environ(), File: configFile})
-		if err != nil {
+		var err error
+		if cfg, err = config.Load(config.Sources{Environ: os.Environ(), File: configFile}); err != nil {
 			return nil, nil, &usageError{err}
 		}
 		if len(data) == 0 {
@@ -214,7 +216,10 @@ func examineMachine(data []string, configFile string, now func() time.Time) (_ *
 		settings = append(settings, doctor.CheckCertificates(cmp.Or(configFile, "environment"), cfg.CertificateConcerns(now))...)
 	}
 	memory, limited := node.MemoryLimit()
-	return doctor.ReadMachine(data, disk.OpenFileLimit(), memory, limited, now), settings, nil
+	machine := doctor.ReadMachine(data, disk.OpenFileLimit(), memory, limited, now)
+	cfg.Data = data
+	machine.Temporary = cfg.TemporaryDirectories(config.FindTemporaryRoot)
+	return machine, settings, nil
 }
 
 // examineCluster collects the facts about a cluster, and checks the addresses that its brokers advertise to clients.
@@ -250,7 +255,35 @@ func examineCluster(ctx context.Context, bootstrap string, remote bool, now time
 		}
 		return nil
 	})
+	if err == nil {
+		findTemporary(found)
+	}
 	return found, err
+}
+
+// findTemporary adds the log directories and stores that the system cleans to the machines of the running brokers.
+func findTemporary(cluster *doctor.Cluster) {
+	rootOf := config.FindTemporaryRoot
+	if cluster.Remote { // the links and mounts of this machine do not matter
+		rootOf = doctor.TemporaryRoot
+	}
+	stores := map[string]string{"remote.storage.url": cluster.WorkingStore()}
+	if cluster.Backups != nil {
+		stores["backup.url"] = cluster.Backups.URL
+	}
+	for i := range cluster.Brokers {
+		machine := cluster.Brokers[i].Reported
+		if machine == nil {
+			continue
+		}
+		cfg := config.Config{Static: stores}
+		for _, d := range machine.Disks {
+			if strings.HasPrefix(d.Path, "/") { // the working directory of the broker is unknown
+				cfg.Data = append(cfg.Data, d.Path)
+			}
+		}
+		machine.Temporary = cfg.TemporaryDirectories(rootOf)
+	}
 }
 
 // readMachines adds what the running brokers report about their machines.

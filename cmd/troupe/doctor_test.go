@@ -48,6 +48,17 @@ func TestDoctorNamesStrayDirectoriesWithTheirSize(t *testing.T) {
 	}
 }
 
+func TestDoctorNamesDirectoriesThatSystemCleans(t *testing.T) {
+	const want = "/var/tmp/troupe-missing: the system cleans /var/tmp"
+	file := writeFile(t, "backup.url=file:///var/tmp/troupe-missing")
+	bootstrap := "--bootstrap=" + startBroker(t, t.TempDir(), "--config="+file).ready["kafka"]
+	for _, args := range [][]string{{"doctor", bootstrap}, {"doctor", "--only=machine", "--data=" + t.TempDir(), "--config=" + file}} {
+		if got := inProcess(t, "", args...); !strings.Contains(got.out, want) {
+			t.Errorf("%s = %q, want %q", args, got.out, want)
+		}
+	}
+}
+
 func TestDoctorGivesPossibleAdviceAfterLossOfBrokers(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
