@@ -38,6 +38,8 @@ mount_of() { findmnt --noheadings --output ID --target "$1" 2>/dev/null || echo 
 warn_of_temporary_directories() {
     named=$(temporary_settings) || true
     moved=$(save_private /tmp; save_private /var/tmp)
+    # An earlier upgrade may have saved them.
+    [ -z "$named" ] || [ -n "$moved" ] || moved=$(find /var/lib /tmp /var/tmp -maxdepth 1 -name 'troupe-saved.*' -user troupe 2>/dev/null) || true
     [ -n "$named$moved" ] || return 0
     cat <<END
 WARNING: The service troupe keeps records or backups in a directory that the system cleans. It will not start with an empty one again.
