@@ -99,7 +99,7 @@ func (m machine) serveTraffic(settings string) *traffic {
 
 func TestDebKeepsRecordsThroughUpgradeCrashRebootAndRemoval(t *testing.T) {
 	m := newMachine(t, "")
-	const runningVersion = "/proc/$(systemctl show --value --property MainPID troupe)/exe version"
+	const runningVersion = "runuser --user troupe /proc/$(systemctl show --value --property MainPID troupe)/exe version"
 	m.install(oldRelease)
 	tr := m.serveTraffic("")
 
@@ -165,6 +165,11 @@ func TestDebHasDocumentsAndRefusesDirectoriesThatSystemCleans(t *testing.T) {
 	}
 	m.run("systemctl stop troupe")
 
+	// An upgrade must not stop a broker whose records have survived so far.
+	m.run("cp -a /run/disk/. /dev/shm/logs && echo log.dirs=/dev/shm/logs >" + serviceSettings + " && systemctl start troupe")
+	m.await("journalctl --unit troupe --cursor-file /cursor >>/said; grep 'level=WARN.*the service would lose /dev/shm/logs' /said")
+	m.run("systemctl stop troupe")
+
 	m.sh.run("docker exec --detach $NAME troupe broker --data /tmp/by-hand")
 	m.await("seq 3 | troupe produce numbers")
 	m.expect("troupe doctor || true", "/tmp/by-hand: the system cleans /tmp")
@@ -182,7 +187,7 @@ func TestDebUpgradeSavesFilesOfServiceInPrivateTmp(t *testing.T) {
 			tr := m.serveTraffic("log.dirs=/tmp/kraft-combined-logs\nbackup.url=file:///var/tmp\nremote.storage.url=file:///var/tmp")
 			m.run("troupe topic create tiered --config remote.storage.enable=true --config local.retention.ms=1s && seq 1000 | troupe produce tiered")
 
-			m.install(newRelease, "WARNING", "log.dirs=/tmp/kraft-combined-logs", "/tmp is now "+c.savedIn+"/troupe-saved.", "systemctl stop troupe")
+			t.Log(m.install(newRelease, "WARNING", "log.dirs=/tmp/kraft-combined-logs", "s /tmp is now "+c.savedIn+"/troupe-saved."))
 			savedTmp := m.run("dirname " + c.savedIn + "/troupe-saved.*/kraft-combined-logs")
 			tr.check("the upgrade of the package")
 			m.expect("troupe doctor || true", "/tmp/kraft-combined-logs: the system cleans /tmp", "/var/tmp: the system cleans /var/tmp")

@@ -15,8 +15,9 @@ temporary_settings() {
 # that systemd has mounted there. The running broker does not notice that, and continues to write to the same files.
 save_private() {
     for private in "$1"/systemd-private-*-troupe.service-*/tmp; do
+        [ -d "$private" ] || continue
         # Every user can create such a name, but only systemd creates it as root.
-        [ -n "$(find "${private%/tmp}" -maxdepth 0 -type d -user root 2>/dev/null)" ] && [ -d "$private" ] || continue
+        [ -n "$(find "${private%/tmp}" -maxdepth 0 -type d -user root)" ] || continue
         [ -n "$named" ] || [ -n "$(ls -A "$private")" ] || continue
         # Between two mounts, mv would copy the files and delete those that the broker uses.
         parent=$1
