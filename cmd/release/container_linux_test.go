@@ -182,3 +182,13 @@ var hasOwnNetwork = sync.OnceValue(func() bool {
 	addresses, err := net.InterfaceAddrs()
 	return err == nil && len(addresses) == 0
 })
+
+// command runs a program, and ends the test if the program fails.
+func command(t *testing.T, stdin, name string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), name, args...)
+	cmd.Stdin = strings.NewReader(stdin)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+}
