@@ -187,13 +187,13 @@ func TestDebUpgradeSavesFilesOfServiceInPrivateTmp(t *testing.T) {
 			tr := m.serveTraffic("log.dirs=/tmp/kraft-combined-logs\nbackup.url=file:///var/tmp\nremote.storage.url=file:///var/tmp")
 			m.run("troupe topic create tiered --config remote.storage.enable=true --config local.retention.ms=1s && seq 1000 | troupe produce tiered")
 
-			t.Log(m.install(newRelease, "WARNING", "log.dirs=/tmp/kraft-combined-logs", "s /tmp is now "+c.savedIn+"/troupe-saved."))
+			t.Log(m.install(newRelease, "WARNING: The service", "log.dirs=/tmp/kraft-combined-logs", "s /tmp is now "+c.savedIn+"/troupe-saved."))
 			savedTmp := m.run("dirname " + c.savedIn + "/troupe-saved.*/kraft-combined-logs")
 			tr.check("the upgrade of the package")
 			m.expect("troupe doctor || true", "/tmp/kraft-combined-logs: the system cleans /tmp", "/var/tmp: the system cleans /var/tmp")
 			m.run("troupe backup create")
 			m.await(`test -z "$(find ` + savedTmp + `/*/tiered-0 -name "*.log" -size +0)"`) // the records are only in the store
-			m.expect("apt reinstall --yes ./dist/*.deb", "WARNING", savedTmp)
+			m.expect("apt reinstall --yes ./dist/*.deb", "WARNING: The service", savedTmp)
 
 			m.run("systemctl kill --signal KILL troupe")
 			m.await("journalctl --unit troupe | grep 'the service would lose /tmp/kraft-combined-logs'")

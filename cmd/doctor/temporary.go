@@ -31,10 +31,6 @@ func IsVolatile(fileSystem string) bool { return slices.Contains(volatileFileSys
 // checkTemporary names the directories that the system cleans. That is only advice, since trials and tests belong there.
 func checkTemporary(m *Machine) (findings []Finding) {
 	for _, t := range m.Temporary {
-		named := slices.ContainsFunc(m.Disks, func(d Disk) bool { return d.Path == t.Path && IsVolatile(d.FileSystem) })
-		if named { // checkDisk has a stronger finding
-			continue
-		}
 		findings = append(findings, Finding{
 			Subject: t.Path,
 			Problem: "the system cleans " + t.Root + ", so a reboot or a restart of the service can delete this directory, unless it is a mounted volume",

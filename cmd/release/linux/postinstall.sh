@@ -43,7 +43,7 @@ warn_of_temporary_directories() {
     [ -z "$named" ] || [ -n "$moved" ] || moved=$(find /var/lib /tmp /var/tmp -maxdepth 1 -name 'troupe-saved.*' -user troupe 2>/dev/null) || true
     [ -n "$named$moved" ] || return 0
     cat <<END
-WARNING: The service troupe keeps records or backups in a directory that the system cleans. It will not start with an empty one again.
+WARNING: The service troupe keeps records or backups in a directory that the system cleans. The new version refuses such a directory once it is empty.
 $(printf '%s\n%s\n' "$named" "$moved" | sed '/^$/d; s/^/    /')
 A directory troupe-saved.* outlasts a stop of the service, but only in /var/lib does it outlast a reboot. Move the files now:
     systemctl stop troupe
