@@ -70,9 +70,11 @@ func FindTemporaryRoot(path string) string {
 func resolveInTime(path string, resolve func(string) string) string {
 	resolved := make(chan string, 1)
 	go func() { resolved <- resolve(path) }()
+	timeout := time.NewTimer(resolveTimeout)
+	defer timeout.Stop()
 	select {
 	case path = <-resolved:
-	case <-time.After(resolveTimeout):
+	case <-timeout.C:
 	}
 	return path
 }
