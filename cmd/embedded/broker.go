@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cmd/config"
+	"github.com/troupe-mq/troupe/cmd/localport"
 	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/storage/crashfs"
 	"github.com/troupe-mq/troupe/storage/disk"
@@ -67,22 +68,22 @@ const anyLocalPort = "127.0.0.1:0"
 
 // assignPorts reserves new ports for the next start of the broker.
 func (b *Broker) assignPorts(ctx context.Context) (err error) {
-	reserve := func(usual int) (reserved *port) {
+	reserve := func(usual int) (reserved *localport.Port) {
 		if !b.cluster.usualPorts {
 			usual = 0
 		}
 		if err == nil {
-			reserved, err = reservePort(ctx, usual)
+			reserved, err = localport.Reserve(ctx, usual)
 		}
 		return reserved
 	}
-	next := &ports{clients: reserve(usualClientPort), peers: reserve(0)}
+	next := &ports{clients: reserve(localport.UsualClients), peers: reserve(0)}
 	// These two conditions hold only the first time, so the console and the registry keep their addresses.
 	if b.cfg.Admin == anyLocalPort {
-		next.admin = reserve(usualAdminPort)
+		next.admin = reserve(localport.UsualAdmin)
 	}
 	if b.cfg.RegistryPort().Address == anyLocalPort {
-		next.registry = reserve(usualRegistryPort)
+		next.registry = reserve(localport.UsualRegistry)
 	}
 	if err != nil {
 		next.release()
@@ -90,12 +91,12 @@ func (b *Broker) assignPorts(ctx context.Context) (err error) {
 	}
 	next.former = b.ports.Load()
 	b.ports.Store(next)
-	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(next.clients.address), next.peers.address
+	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(next.clients.Address), next.peers.Address
 	if next.admin != nil {
-		b.cfg.Admin = next.admin.address
+		b.cfg.Admin = next.admin.Address
 	}
 	if next.registry != nil {
-		b.cfg.Static[config.KeyRegistryListen] = strings.Replace(b.cfg.Static[config.KeyRegistryListen], anyLocalPort, next.registry.address, 1)
+		b.cfg.Static[config.KeyRegistryListen] = strings.Replace(b.cfg.Static[config.KeyRegistryListen], anyLocalPort, next.registry.Address, 1)
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func (b *Broker) assignPorts(ctx context.Context) (err error) {
 func (b *Broker) ID() int { return b.id }
 
 // Addr returns the address for clients, as host:port.
-func (b *Broker) Addr() string { return b.ports.Load().clients.address }
+func (b *Broker) Addr() string { return b.ports.Load().clients.Address }
 
 // AdminAddr returns the address of the web console and the metrics, as host:port, or "" if the broker does not run.
 // It also returns "" unless the setting admin.listener turns them on. With the value "127.0.0.1:0", each broker gets a free port,
@@ -158,7 +159,7 @@ func (b *Broker) launch(ctx context.Context) *phase {
 }
 
 func (b *Broker) run(ctx context.Context, traffic *network) (*node.Node, error) {
-	tcp, udp, err := b.ports.Load().peers.listen(ctx)
+	tcp, udp, err := b.ports.Load().peers.Listen(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +182,7 @@ func (b *Broker) joinList() []string {
 	}
 	list := make([]string, len(brokers))
 	for i, other := range brokers {
-		list[i] = other.ports.Load().peers.address
+		list[i] = other.ports.Load().peers.Address
 	}
 	return list
 }

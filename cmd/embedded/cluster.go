@@ -475,6 +475,6 @@ func (c *Cluster) close(stop func()) {
 // isCutOff reports whether CutOff has disconnected the broker at an address from all other brokers.
 func (c *Cluster) isCutOff(address string) bool {
 	return slices.ContainsFunc(c.brokers, func(b *Broker) bool {
-		return b.ports.Load().peers.address == address && b.net.Load().isCut()
+		return b.ports.Load().peers.Address == address && b.net.Load().isCut()
 	})
 }

@@ -138,6 +138,7 @@ var mayImport = map[string][]string{
 	"cmd/release":    {"cmd/release/rootfs"},
 	"cmd/doctor":     {"wire", "wire/certs", "cluster/explain", "storage", "storage/disk"},
 	"cmd/logs":       {},
+	"cmd/localport":  {},
 	"cmd/markdown":   {},
 	"cmd/config": {
 		"wire", "wire/amount", "wire/certs", "wire/console", "wire/sasl", "wire/schema", "wire/web", "storage", "storage/objects",
@@ -147,9 +148,9 @@ var mayImport = map[string][]string{
 		"storage/objects", "cmd/config", "cmd/exposition", "cmd/doctor", "wire", "wire/record", "wire/kafka", "wire/native", "wire/rights", "wire/console", "wire/peer", "wire/registry", "wire/certs", "wire/sasl", "wire/throttle",
 		"storage", "storage/disk", "storage/journal", "storage/wal", "cluster/replica", "cluster/metadata", "cluster/settings", "cluster/gossip", "cluster/bootstrap", "cluster/source", "actors", "actors/mirror", "actors/controller", "actors/system",
 	},
-	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/node"},
+	"cmd/embedded": {"wire", "wire/peer", "storage/disk", "storage/crashfs", "cmd/config", "cmd/localport", "cmd/node"},
 	"cmd/troupe": {
-		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/catalog", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/logs", "cmd/config", "cmd/node", "cmd/embedded", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
+		"wire", "wire/amount", "wire/record", "wire/certs", "wire/client", "wire/jsonl", "wire/schema", "storage", "storage/disk", "storage/wal", "storage/archive", "storage/objects", "cluster/backup", "cluster/balance", "cluster/catalog", "cluster/explain", "cluster/gossip", "cluster/recording", "cmd/doctor", "cmd/input", "cmd/localport", "cmd/logs", "cmd/config", "cmd/node", "cmd/embedded", "bench/chaos", "bench/chaos/inject", "bench/chaos/page", "bench/history",
 	},
 
 	"cmd/release/rootfs": {},

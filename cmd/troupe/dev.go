@@ -33,7 +33,7 @@ SPRING_KAFKA_BOOTSTRAP_SERVERS, TROUPE_BOOTSTRAP and SCHEMA_REGISTRY_URL. It inh
 except TROUPE_CONFIRM.
 
 --chaos kills and restarts one broker at a time, and lists each step on stderr. The same seed gives the same order
-and the same pauses, but not exactly the same run.`
+and the same pauses, but not exactly the same run. The registry's URL always leads to a running broker.`
 
 // devSettings are the settings for quick tests. They loosen no limit, since a program must also work with a real cluster.
 var devSettings = map[string]string{
@@ -104,6 +104,15 @@ func (f *devFlags) run(cmd *cobra.Command, command []string, std streams) error 
 		return err
 	}
 	cfg.UsualPorts = len(command) == 0
+	var balancer *registryBalancer
+	if f.chaos && hasRegistry(cfg) {
+		// The balancer comes first, since a broker would take the usual port.
+		balancer, err = openRegistryBalancer(ctx, cfg.UsualPorts)
+		if err != nil {
+			return fmt.Errorf("open a port for the schema registry: %w", err)
+		}
+		defer balancer.close()
+	}
 	cluster, err := embedded.New(ctx, cfg)
 	if err != nil {
 		return refusalAsUsage(errors.Unwrap(err)) // without the name of the package
@@ -117,13 +126,9 @@ func (f *devFlags) run(cmd *cobra.Command, command []string, std streams) error 
 	}()
 
 	registry := cluster.Broker(1).RegistryAddr()
-	if f.chaos && registry != "" {
-		balancer, err := balanceRegistries(ctx, cluster)
-		if err != nil {
-			return err
-		}
-		defer balancer.Close() //nolint:errcheck // the brokers end too
-		registry = balancer.Addr().String()
+	if balancer != nil {
+		go balancer.serve(ctx, cluster)
+		registry = balancer.port.Address
 	}
 	given := cfg.BrokerSettings[1]
 	addresses := devAddresses{
@@ -186,6 +191,13 @@ func (f *devFlags) config(ctx context.Context) (embedded.Config, error) {
 		cfg.BrokerSettings[id] = given
 	}
 	return cfg, cmp.Or(errLog, errDir, errTopics, errSettings)
+}
+
+// hasRegistry reports whether --set has left the schema registry on.
+func hasRegistry(cfg embedded.Config) bool {
+	given := config.Config{Static: cfg.BrokerSettings[1]}
+	_, isSet := given.Static[config.KeyRegistryListen]
+	return !isSet || given.RegistryPort().Address != ""
 }
 
 // devDirectory returns the directory in --data. It refuses that of troupe broker, whose topics the new brokers would not have.

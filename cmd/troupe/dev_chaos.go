@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cmd/embedded"
+	"github.com/troupe-mq/troupe/cmd/localport"
 )
 
 // Before each kill and each restart, troupe dev --chaos pauses for a random time in this range. It is short, since many tests
@@ -105,23 +106,45 @@ func elapses(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// balanceRegistries opens a port that leads to the schema registry of a running broker, as a load balancer does. Many clients
-// take only one URL, and could not survive the failure of its broker.
-func balanceRegistries(ctx context.Context, cluster *embedded.Cluster) (net.Listener, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", anyLocalPort)
-	if err != nil {
-		return nil, fmt.Errorf("open a port for the schema registry: %w", err)
+// registryBalancer is a port that leads to the schema registry of a running broker. Many clients take only one URL, and could
+// not survive the failure of its broker.
+type registryBalancer struct {
+	port     *localport.Port
+	listener net.Listener
+}
+
+// openRegistryBalancer takes the registry's usual port or the next free one, or else a random port.
+func openRegistryBalancer(ctx context.Context, usualPort bool) (*registryBalancer, error) {
+	first := 0
+	if usualPort {
+		first = localport.UsualRegistry
 	}
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go relayToRegistry(context.WithoutCancel(ctx), client, cluster) // the command may go on after a signal
+	port, err := localport.Reserve(ctx, first) // skips the ports of brokers that another troupe dev has just killed
+	if err != nil {
+		return nil, err
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", port.Address)
+	if err != nil {
+		port.Release()
+		return nil, err
+	}
+	return &registryBalancer{port, listener}, nil
+}
+
+// serve relays connections until close is called.
+func (b *registryBalancer) serve(ctx context.Context, cluster *embedded.Cluster) {
+	for {
+		client, err := b.listener.Accept()
+		if err != nil {
+			return
 		}
-	}()
-	return l, nil
+		go relayToRegistry(context.WithoutCancel(ctx), client, cluster) // the command may go on after a signal
+	}
+}
+
+func (b *registryBalancer) close() {
+	_ = b.listener.Close() // the brokers end too
+	b.port.Release()
 }
 
 // relayToRegistry connects a client with the first broker that runs, until one of the two closes its connection.

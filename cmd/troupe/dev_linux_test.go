@@ -9,6 +9,9 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -334,4 +337,48 @@ func TestDevServesRecordsAndSchemasWhileChaosKillsEachBroker(t *testing.T) {
 	if d.ends("exit status 5"); strings.Contains(d.seen, "crashfs") {
 		t.Errorf("output =\n%s\nwant no log of killed brokers", d.seen)
 	}
+}
+
+func TestDevChaosTakesFirstFreePortOfRegistryForAllBrokers(t *testing.T) {
+	slow.Test(t) // it takes the usual ports, if they are free
+	d := startDev(t, troupe(t, "dev", "--brokers=3", "--chaos"))
+	// The registry's usual port is below all other ports of a broker.
+	if want := fmt.Sprint("http://127.0.0.1:", slices.Min(listeningPorts(t, d.Process.Pid))); d.ready["registry"] != want {
+		t.Errorf("registry = %s, want the lowest port of the process, %s", d.ready["registry"], want)
+	}
+	d.await("killed broker")
+	d.register("orders-value")
+}
+
+func TestDevChaosAnnouncesNoRegistryThatIsOff(t *testing.T) {
+	slow.Test(t)
+	if d := startDev(t, devScript(t, "cat", "--brokers=3", "--chaos", "--set=schema.registry.listen=off")); d.ready["registry"] != "off" {
+		t.Errorf("registry = %s, want off", d.ready["registry"])
+	}
+}
+
+// listeningPorts returns the TCP ports of IPv4 at which a process listens.
+func listeningPorts(t *testing.T, pid int) (ports []uint64) {
+	t.Helper()
+	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	owned := make(map[string]bool)
+	for _, descriptor := range descriptors {
+		file, _ := os.Readlink(descriptor) // the process may have closed it
+		owned[file] = true
+	}
+	const listening = "0A"
+	for line := range strings.Lines(string(table)) {
+		fields := strings.Fields(line)
+		address, state, inode := fields[1], fields[3], fields[9]
+		if state == listening && owned["socket:["+inode+"]"] {
+			_, digits, _ := strings.Cut(address, ":")
+			port, _ := strconv.ParseUint(digits, 16, 16)
+			ports = append(ports, port)
+		}
+	}
+	return ports
 }
