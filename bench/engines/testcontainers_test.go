@@ -138,6 +138,10 @@ func TestImageWithShellRunsWithoutTestcontainers(t *testing.T) {
 	sh.startTraffic("docker run --rm --interactive --network container:" + container + " " + sh.trafficImage()).stop()
 	stopCleanly(sh, container)
 
+	// Node's module can add its user before the broker is ready.
+	sh.run("docker run " + image + ` sh -c '(sleep 1; /etc/kafka/docker/run) & kafka-configs --alter --zookeeper localhost:2181 ` +
+		`--entity-type users --entity-name app --add-config "SCRAM-SHA-512=[password=top secret]"'`)
+
 	// A module must notice at once that the broker has failed.
 	log, err := sh.try("docker run --env KAFKA_NUM_PARTITIONS=many " + image + " sh -c 'sleep 1000 & /etc/kafka/docker/run' 2>&1")
 	if err == nil || !strings.Contains(log, "many") || strings.Contains(log, started) {
