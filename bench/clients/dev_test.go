@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-// The test takes the name of each file, its code and the command line from cmd/TESTING.md.
+// The test takes the name of each file, its code and the command line from cmd/manual/TESTING.md.
 func TestExamplesOfTestingPagePass(t *testing.T) {
 	skipWithBootstrap(t)
-	page, errPage := os.ReadFile("../../cmd/TESTING.md")
+	page, errPage := os.ReadFile("../../cmd/manual/TESTING.md")
 	modules, errModules := filepath.Abs("kafkajs/node_modules")
 	venv, errVenv := filepath.Abs("../../.ci/cache/venv/bin")
 	if err := errors.Join(errPage, errModules, errVenv); err != nil {

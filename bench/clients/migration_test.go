@@ -18,7 +18,7 @@ import (
 	"github.com/troupe-mq/troupe/bench/testbed/kafkaconnect"
 )
 
-// migration runs the commands of cmd/MIGRATING.md ("the page"). It changes nothing in them except the addresses,
+// migration runs the commands of cmd/manual/MIGRATING.md ("the page"). It changes nothing in them except the addresses,
 // which it replaces with those of the test's brokers.
 type migration struct {
 	t         *testing.T
@@ -147,7 +147,7 @@ func script(jars, class string) string {
 // read returns a file of the manual, with the addresses of the test's brokers.
 func (m *migration) read(name string) string {
 	m.t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../cmd", name))
+	text, err := os.ReadFile(filepath.Join("../../cmd/manual", name))
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -171,7 +171,7 @@ func (m *migration) block(words string) string {
 			return found[1]
 		}
 	}
-	m.t.Fatalf("cmd/MIGRATING.md has no block of commands with %q, want one", words)
+	m.t.Fatalf("cmd/manual/MIGRATING.md has no block of commands with %q, want one", words)
 	return ""
 }
 

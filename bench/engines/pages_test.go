@@ -10,8 +10,8 @@ import (
 // The pages from which the checks take their commands.
 const (
 	readmePage    = "../../README.md"
-	operatingPage = "../../cmd/OPERATING.md"
-	testingPage   = "../../cmd/TESTING.md"
+	operatingPage = "../../cmd/manual/OPERATING.md"
+	testingPage   = "../../cmd/manual/TESTING.md"
 )
 
 // code matches a block of code, or code within a line.

@@ -31,7 +31,7 @@ type driver struct {
 	command string // script that runs the driver, in which $DRIVERS is the directory that .ci/run prepare has filled
 }
 
-// drivers has the driver for each row of the table in cmd/TESTING.md.
+// drivers has the driver for each row of the table in cmd/manual/TESTING.md.
 var drivers = map[string]driver{
 	"Java":   {"java/Driver.java", "java/pom.xml", "java --version", `java -cp "$DRIVERS/java:$DRIVERS/java/*" Driver`},
 	"Go":     {"go/main.go", "go/go.mod", `go version "$DRIVERS/go"`, `"$DRIVERS/go"`},

@@ -22,7 +22,7 @@ const (
 	makerTopic    = "made"
 )
 
-// makerSettings are those of cmd/mirror.properties, for one topic.
+// makerSettings are those of cmd/manual/mirror.properties, for one topic.
 const makerSettings = `clusters = kafka, troupe
 kafka.bootstrap.servers = %s
 troupe.bootstrap.servers = %s

@@ -9,7 +9,7 @@ import (
 
 // ownKey is a broker key that Kafka does not have, and that only this package and package node read. A change of its value needs a restart.
 type ownKey struct {
-	doc       string // description in cmd/SETTINGS.md
+	doc       string // description in cmd/manual/SETTINGS.md
 	byDefault string // value without a setting, or "" for none
 	secret    bool   // Config.Static has "hidden" instead of the value
 

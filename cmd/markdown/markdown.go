@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the generated parts of cmd/SETTINGS.md and cmd/METRICS.md")
+var update = flag.Bool("update", false, "write the generated parts of cmd/manual/SETTINGS.md and cmd/manual/METRICS.md")
 
-// CheckGenerated compares the generated parts of a page in the directory cmd with the given texts. With -update, it writes
+// CheckGenerated compares the generated parts of a page in the directory cmd/manual with the given texts. With -update, it writes
 // them. In the page, a part lies between the lines <!-- generated: NAME --> and <!-- end -->.
 func CheckGenerated(t *testing.T, name string, parts map[string]string) {
 	t.Helper()
-	old, err := os.ReadFile("../" + name)
+	old, err := os.ReadFile("../manual/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,18 +24,18 @@ func CheckGenerated(t *testing.T, name string, parts map[string]string) {
 		before, rest, begins := strings.Cut(page, begin)
 		_, after, ends := strings.Cut(rest, end)
 		if !begins || !ends {
-			t.Fatalf("cmd/%s lacks the lines %q and %q", name, begin, end)
+			t.Fatalf("cmd/manual/%s lacks the lines %q and %q", name, begin, end)
 		}
 		page = before + begin + "\n" + text + "\n" + end + after
 	}
 	switch {
 	case page == string(old):
 	case *update:
-		if err := os.WriteFile("../"+name, []byte(page), 0o600); err != nil {
+		if err := os.WriteFile("../manual/"+name, []byte(page), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("cmd/%s differs from the code; to write it anew, run the tests of this package with -run %s -update\n"+
+		t.Errorf("cmd/manual/%s differs from the code; to write it anew, run the tests of this package with -run %s -update\n"+
 			"only in the page:\n%s\nonly in the code:\n%s", name, t.Name(), linesOnlyIn(string(old), page), linesOnlyIn(page, string(old)))
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/troupe-mq/troupe/wire/client"
 )
 
-// The test follows the section "A forgotten password" of cmd/SECURING.md, with the settings that the page shows.
+// The test follows the section "A forgotten password" of cmd/manual/SECURING.md, with the settings that the page shows.
 func TestPageReplacesForgottenPasswordOfAdministrator(t *testing.T) {
 	files := node.NewBrokerCertificates(t)("broker")
 	usual := strings.Join([]string{
@@ -81,13 +81,13 @@ func TestPageReplacesForgottenPasswordOfAdministrator(t *testing.T) {
 // settingsForForgottenPassword returns the settings in the page, with free ports of this machine as addresses.
 func settingsForForgottenPassword(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile(repository + "/cmd/SECURING.md")
+	page, err := os.ReadFile(repository + "/cmd/manual/SECURING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	block := regexp.MustCompile("(?s)\n## A forgotten password\n.*?```\n(.*?)```").FindSubmatch(page)
 	if block == nil {
-		t.Fatal(`cmd/SECURING.md has no section "A forgotten password" with settings, want one`)
+		t.Fatal(`cmd/manual/SECURING.md has no section "A forgotten password" with settings, want one`)
 	}
 	return regexp.MustCompile(`[0-9.]+:[0-9]+`).ReplaceAllString(string(block[1]), "127.0.0.1:0")
 }

@@ -71,7 +71,7 @@ func TestKafkaPageListsTestedVersions(t *testing.T) {
 var commentBehindValue = regexp.MustCompile(`(?m)^ *[a-z][A-Za-z0-9._]*=\S*[ \t]+#.*$`)
 
 func TestPropertiesInPagesHaveCommentsOnTheirOwnLines(t *testing.T) {
-	for _, name := range []string{"README.md", "cmd/OPERATING.md", "cmd/SECURING.md", "cmd/REPAIRING.md", "cmd/MIGRATING.md", "cmd/BACKUP.md", "cmd/MIRRORS.md", "wire/KAFKA.md"} {
+	for _, name := range []string{"README.md", "cmd/manual/OPERATING.md", "cmd/manual/SECURING.md", "cmd/manual/REPAIRING.md", "cmd/manual/MIGRATING.md", "cmd/manual/BACKUP.md", "cmd/manual/MIRRORS.md", "wire/KAFKA.md"} {
 		page, err := os.ReadFile(path.Join(repository, name))
 		if err != nil {
 			t.Fatal(err)

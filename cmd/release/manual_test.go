@@ -58,7 +58,7 @@ func TestAllLinksAndAnchorsOfPagesAreValid(t *testing.T) {
 }
 
 func TestLinksLeadFromReadmeToEveryPageAndPicture(t *testing.T) {
-	listed, err := exec.CommandContext(t.Context(), "git", "-C", repository, "ls-files", "*.md", "LICENSE", "cmd/images", "cmd/exposition/alerts.yml").Output()
+	listed, err := exec.CommandContext(t.Context(), "git", "-C", repository, "ls-files", "*.md", "LICENSE", "cmd/manual/images", "cmd/exposition/alerts.yml").Output()
 	if err != nil {
 		t.Skip("needs git and a checkout: ", err)
 	}
@@ -88,7 +88,7 @@ func TestOnlyPageAboutUpgradesNamesReleasedCommits(t *testing.T) {
 	}
 	for name, page := range manualByName(t) {
 		for commit := range strings.FieldsSeq(string(released[1])) {
-			if got, want := strings.Contains(string(page.content), commit[:7]), name == "cmd/OPERATING.md"; got != want && path.Ext(name) == ".md" {
+			if got, want := strings.Contains(string(page.content), commit[:7]), name == "cmd/manual/OPERATING.md"; got != want && path.Ext(name) == ".md" {
 				t.Errorf("%s names the commit %s: %t, want %t", name, commit, got, want)
 			}
 		}

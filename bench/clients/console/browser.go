@@ -3,7 +3,7 @@
 //
 //	console_test.go   uses every page of a cluster of three brokers, also after one of them was killed
 //	report_test.go    uses the reports of troupe chaos, which are files
-//	screenshots/      command that takes the screenshots of cmd/OPERATING.md
+//	screenshots/      command that takes the screenshots of cmd/manual/OPERATING.md
 //
 //	          JSON lines on stdin and stdout
 //	Browser ────────────────────────────────── driver.js ── Playwright ── Chromium

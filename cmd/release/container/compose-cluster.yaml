@@ -4,7 +4,7 @@
 #   docker compose --file dist/container/compose-cluster.yaml up --wait --no-recreate
 #
 # With a new release, this command keeps the running version, and without --no-recreate it restarts all brokers at once. The
-# section "Compose" of cmd/OPERATING.md has the commands that upgrade one broker after the other.
+# section "Compose" of cmd/manual/OPERATING.md has the commands that upgrade one broker after the other.
 name: troupe-cluster
 x-broker: &broker
   image: troupe:0.0.0 # "go run ./cmd/release" writes its version here

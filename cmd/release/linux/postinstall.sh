@@ -50,7 +50,7 @@ A directory troupe-saved.* outlasts a stop of the service, but only in /var/lib 
     mv SAVED/DIRECTORY /var/lib/troupe-DIRECTORY    # for each directory; for a store in /var/tmp itself, move all of SAVED
     editor $settings            # name the new directories
     systemctl start troupe
-See "Temporary directories" in /usr/share/doc/troupe/cmd/OPERATING.md.
+See "Temporary directories" in /usr/share/doc/troupe/cmd/manual/OPERATING.md.
 END
 }
 

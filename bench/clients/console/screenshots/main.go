@@ -1,7 +1,7 @@
-// Command screenshots takes the screenshots of the console for cmd/OPERATING.md. It first starts three brokers, and lets
+// Command screenshots takes the screenshots of the console for cmd/manual/OPERATING.md. It first starts three brokers, and lets
 // producers and consumers run for some minutes, so that the charts have a history.
 //
-//	go run ./bench/clients/console/screenshots --out cmd/images
+//	go run ./bench/clients/console/screenshots --out cmd/manual/images
 package main
 
 import (

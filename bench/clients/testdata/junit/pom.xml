@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The project around the example for JUnit in cmd/TESTING.md. -->
+<!-- The project around the example for JUnit in cmd/manual/TESTING.md. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>troupe</groupId>
