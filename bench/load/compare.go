@@ -13,8 +13,9 @@ import (
 
 // comparison runs one workload on several systems in turns, and compares some quantities. These rules make it fair:
 //
-//   - All systems have the same workload, file system and durability. They also have the same client, except where the comparison
-//     is about clients, the native listener or transactions. Where three replicas are compared with one, they get a third of the records.
+//   - All systems have the same workload, file system and durability, unless the name says "default durability". They also
+//     have the same client, except where the comparison is about clients, the native listener or transactions. Where three replicas are
+//     compared with one, they get a third of the records.
 //   - In a comparison with Kafka, all systems keep running through all rounds, and are warmed up before the first one
 //     (warm_up.go). A new JVM would spend most of a round in its compiler. Only a broker that a load has killed starts again, cold.
 //     Clients in Java, and the second cluster of the scenario "mirror", are new in each run, on both sides alike.
