@@ -212,7 +212,7 @@ func TestCancelOfReassignmentRemovesThrottleDespiteMovesOfPlanner(t *testing.T) 
 	}
 }
 
-// The first half is the end of the example in README.md.
+// The first half is the end of the example in cmd/manual/CLUSTER.md.
 func TestFourthBrokerTakesItsShareAndIsDrainedAgain(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
