@@ -279,7 +279,7 @@ func (b *Broker) startCopiers(deps Dependencies) (err error) {
 	}
 	b.partitions.Tiers = b.tiers
 	b.backups, err = backup.Start(backup.Config{
-		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Tiers: b.tiers, Twins: b.twins, Hold: b.transactions.Hold,
+		Sys: b.sys, Controller: b.client, Partitions: b.partitions, Tiers: b.tiers, Twins: b.twins, Halt: b.transactions.Halt,
 		SourceEnd: mirrors.SourceEnd, Static: b.cfg.Static, OpenStore: deps.OpenStore,
 	})
 	return err

@@ -97,7 +97,7 @@ type source struct {
 // them ends.
 func (l *Log) compactable(now time.Time) (sources []source, limit wire.Offset, err error) {
 	cfg := l.config.Load()
-	if l.closed.Load() || l.truncating.Load() || !cfg.Compact || l.isHeld() {
+	if l.closed.Load() || l.truncating.Load() || !cfg.Compact || l.isAnchored() {
 		return nil, 0, nil
 	}
 	limit = min(l.CheckpointedHighWatermark(), wire.Offset(l.stable.Load()), l.dir.recoveryPoint(l))

@@ -51,7 +51,7 @@ func (c *compaction) swap(group []source, o *output) error {
 	l := c.log
 	l.dir.keeper.ticking.Lock()
 	defer l.dir.keeper.ticking.Unlock()
-	if l.closed.Load() || l.wasTruncated(c.generation) || !l.hasSegments(group) || l.isHeld() {
+	if l.closed.Load() || l.wasTruncated(c.generation) || !l.hasSegments(group) || l.isAnchored() {
 		return errChanged
 	}
 	if err := c.savePurged(); err != nil {

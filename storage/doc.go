@@ -67,7 +67,7 @@
 // journal_rescue.go finds the records of a damaged journal. checkpoint_offsets.go has the checksums and changes of checkpoints.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.
-// move.go moves a log to another directory. hold.go keeps records for a backup. tiered.go serves tiered storage.
+// move.go moves a log to another directory. anchor.go keeps records for a backup. tiered.go serves tiered storage.
 // give_way.go slows moves, backups and compaction while they delay producers.
 // Three parts of a Log's state have types of their own: see epoch_list.go, compact_progress.go and damage_state.go.
 // Package disk is the interface to the file system. For tests, package crashfs simulates power cuts, and package faultfs

@@ -41,7 +41,7 @@ type Log struct {
 	synced      atomic.Int64 // end of the records that are durable without the journal
 	hw          atomic.Int64
 	stable      atomic.Int64 // first offset of the oldest open transaction; see SetStableOffset
-	holds       atomic.Int64 // number of Holds
+	anchors     atomic.Int64 // number of Anchors
 	size        atomic.Int64
 	queued      atomic.Bool // the log is in the syncer's queue, or the truncator will put it there
 	failedWrite atomic.Bool // a failed write left bytes after the end of the log; the syncer will truncate them

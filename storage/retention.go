@@ -29,7 +29,7 @@ func (l *Log) AdvanceStart(to wire.Offset) error {
 	l.epochs.trim(to)
 	l.mu.Unlock()
 	l.dir.track(l)
-	if l.isHeld() {
+	if l.isAnchored() {
 		return nil // ApplyRetention or a later call removes the segments
 	}
 	return l.dropBelowStart()
@@ -149,7 +149,7 @@ func (l *Log) countDue(now time.Time, highWatermark wire.Offset) (n int, err err
 	if cfg.Mirrored {
 		highWatermark = min(highWatermark, l.StartOffset())
 	}
-	if !cfg.Delete && !cfg.Tiered || l.isHeld() {
+	if !cfg.Delete && !cfg.Tiered || l.isAnchored() {
 		return 0, nil
 	}
 	n, _, err = l.countExpired(cfg, now, highWatermark)
@@ -164,9 +164,9 @@ func (l *Log) countExpired(cfg *LogConfig, now time.Time, below wire.Offset) (n 
 			return n, end, nil
 		}
 		rest -= size
-		wasHeld := next <= l.StartOffset() && s != l.activeSegment()
+		wasAnchored := next <= l.StartOffset() && s != l.activeSegment()
 		tooLarge := cfg.RetentionBytes >= 0 && rest >= cfg.RetentionBytes
-		if !wasHeld && !tooLarge {
+		if !wasAnchored && !tooLarge {
 			if tooOld, err := l.expired(s, cfg, now); err != nil || !tooOld {
 				return n, end, err
 			}

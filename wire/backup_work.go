@@ -5,20 +5,20 @@ import "time"
 // This file has the requests that the controller's broker sends to all brokers for a backup, each within a Forward.
 // cluster/backup explains their order. They need metadata version 7.
 
-// LongestHold is how long a coordinator of transactions delays their ends for one HoldTransactions.
-const LongestHold = time.Second
+// LongestHalt is how long a coordinator of transactions delays their ends for one HaltTransactions.
+const LongestHalt = time.Second
 
-// HoldTransactions makes coordinators of transactions stop deciding, or lets them go on. The answer is a HeldTransactions.
-type HoldTransactions struct {
+// HaltTransactions makes coordinators of transactions stop deciding, or lets them go on. The answer is a HaltedTransactions.
+type HaltTransactions struct {
 	Cut     uint64  // random id of one attempt to take a cut
 	Shards  []int32 // partitions of the transactions topic
 	Release bool
 }
 
-// HeldTransactions answers a HoldTransactions.
-type HeldTransactions struct {
-	// Errs has a result for each shard. After a hold, nil means that each transaction of the shard has all its markers or
-	// none. After a release, nil means that this was true without a break since the hold.
+// HaltedTransactions answers a HaltTransactions.
+type HaltedTransactions struct {
+	// Errs has a result for each shard. After a halt, nil means that each transaction of the shard has all its markers or
+	// none. After a release, nil means that this was true without a break since the halt.
 	Errs []error
 }
 

@@ -98,13 +98,13 @@ func (m *BegunRestore) fields(c *codec) {
 	c.strings(&m.Notes)
 }
 
-func (m *HoldTransactions) fields(c *codec) {
+func (m *HaltTransactions) fields(c *codec) {
 	unsigned(c, &m.Cut)
 	numbers(c, &m.Shards)
 	c.bool(&m.Release)
 }
 
-func (m *HeldTransactions) fields(c *codec) { c.failures(&m.Errs) }
+func (m *HaltedTransactions) fields(c *codec) { c.failures(&m.Errs) }
 
 func (m *CutPartitions) fields(c *codec) {
 	unsigned(c, &m.Cut)

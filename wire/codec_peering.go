@@ -170,7 +170,7 @@ var peerKindNames = map[Kind]string{
 	KindReadShareState: "read_share_state", KindWriteShareState: "write_share_state",
 	KindInitializeShareState: "initialize_share_state", KindDeleteShareState: "delete_share_state", KindSummarizeShareState: "summarize_share_state",
 	KindShareFigures: "share_figures", KindAwaitImage: "await_image", KindSizeReport: "size_report", KindMoveLog: "move_log",
-	KindHoldTransactions: "hold_transactions", KindCutPartitions: "cut_partitions", KindCopyRecords: "copy_records",
+	KindHaltTransactions: "hold_transactions", KindCutPartitions: "cut_partitions", KindCopyRecords: "copy_records",
 	KindBackupProgress: "backup_progress", KindMirrorProgress: "mirror_progress", KindCopyOffsets: "copy_offsets",
 }
 

@@ -61,7 +61,7 @@ const (
 	KindMoveLog    Kind = 102 // only within a Forward
 
 	// The kinds for backups are only used within a Forward.
-	KindHoldTransactions Kind = 103
+	KindHaltTransactions Kind = 103
 	KindCutPartitions    Kind = 104
 	KindCopyRecords      Kind = 105
 	KindBackupProgress   Kind = 106

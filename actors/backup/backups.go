@@ -54,8 +54,8 @@ type Config struct {
 	Twins      *twin.Guard
 	// SourceEnd asks the source of a mirrored partition for its high watermark.
 	SourceEnd func(context.Context, wire.TopicPartition) (wire.Offset, error)
-	// Hold holds or releases the coordinators of transactions on this broker.
-	Hold   func(context.Context, *wire.HoldTransactions) *wire.HeldTransactions
+	// Halt stops or resumes the commits of the coordinators of transactions on this broker.
+	Halt   func(context.Context, *wire.HaltTransactions) *wire.HaltedTransactions
 	Static map[string]string // the broker's own configuration
 	// OpenStore opens a store; nil: objects.Open.
 	OpenStore func(url string, access objects.Access) (objects.Store, error)
@@ -92,7 +92,7 @@ func Start(cfg Config) (b *Backups, err error) {
 	})
 	b.copier = copier{backups: b, cuts: make(map[uint64]*localCut)}
 	b.filler = filler{backups: b, loading: make(chan struct{}, 1), slots: make(chan struct{}, parallelFills)}
-	handle(b, wire.KindHoldTransactions, b.Hold)
+	handle(b, wire.KindHaltTransactions, b.Halt)
 	handle(b, wire.KindCutPartitions, b.copier.cut)
 	handle(b, wire.KindCopyRecords, b.copier.copy)
 	handle(b, wire.KindBackupProgress, b.progress)

@@ -25,8 +25,8 @@ type copier struct {
 
 // localCut is what this broker has of one cut.
 type localCut struct {
-	holds  map[wire.TopicPartition]*replica.Held
-	expiry *time.Timer
+	anchors map[wire.TopicPartition]*replica.Anchored
+	expiry  *time.Timer
 
 	cancel context.CancelFunc // nil until the copy begins
 	pieces []wire.CopiedPiece // those that the maker may not have seen
@@ -52,20 +52,20 @@ func (c *copier) cut(_ context.Context, q *wire.CutPartitions) *wire.CutEnds {
 	}
 	if local == nil {
 		local = &localCut{
-			holds: make(map[wire.TopicPartition]*replica.Held), expiry: time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
+			anchors: make(map[wire.TopicPartition]*replica.Anchored), expiry: time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
 		}
 		c.cuts[q.Cut] = local
 	}
 	local.expiry.Reset(abandonedAfter)
 	reply := &wire.CutEnds{Ends: make([]wire.CutEnd, len(q.Partitions))}
 	for i := range q.Partitions {
-		var hold *replica.Held
-		if reply.Ends[i], hold = c.backups.Partitions.Cut(&q.Partitions[i]); hold != nil {
+		var anchor *replica.Anchored
+		if reply.Ends[i], anchor = c.backups.Partitions.Cut(&q.Partitions[i]); anchor != nil {
 			tp := q.Partitions[i].TopicPartition
-			if earlier := local.holds[tp]; earlier != nil {
+			if earlier := local.anchors[tp]; earlier != nil {
 				earlier.Release()
 			}
-			local.holds[tp] = hold
+			local.anchors[tp] = anchor
 		}
 	}
 	return reply
@@ -116,28 +116,28 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 		return local
 	}
 	ctx, cancel := context.WithCancel(c.backups.ctx)
-	unneeded, pace := maps.Clone(local.holds), c.backups.pacer(ctx)
+	unneeded, pace := maps.Clone(local.anchors), c.backups.pacer(ctx)
 	way := c.backups.newYielder(ctx)
 	shared := &downloads{ctx: ctx}
 	sources := make([]archive.Source, len(q.Ranges))
 	for i, r := range q.Ranges {
-		hold := local.holds[r.TopicPartition]
-		if hold == nil {
+		anchor := local.anchors[r.TopicPartition]
+		if anchor == nil {
 			cancel()
 			return nil
 		}
-		var records archive.Records = hold
-		if hold.Tier != nil {
-			records = tieredRecords{hold.Hold, c.backups.Tiers.Reader(r.TopicPartition, hold.Tier), shared}
+		var records archive.Records = anchor
+		if anchor.Tier != nil {
+			records = tieredRecords{anchor.Anchor, c.backups.Tiers.Reader(r.TopicPartition, anchor.Tier), shared}
 		}
 		sources[i] = archive.Source{CopyRange: r, Records: pacedRecords{records, func(bytes int) {
 			pace(bytes)
-			way.read(hold.Dir(), bytes)
+			way.read(anchor.Dir(), bytes)
 		}}}
 		delete(unneeded, r.TopicPartition)
 	}
-	for _, hold := range unneeded {
-		hold.Release()
+	for _, anchor := range unneeded {
+		anchor.Release()
 	}
 	local.cancel = cancel
 	ref := archive.Ref{Cluster: q.ClusterID, ID: q.Backup}
@@ -176,8 +176,8 @@ func (c *copier) end(id uint64) {
 	if local.cancel != nil {
 		local.cancel()
 	}
-	for _, hold := range local.holds {
-		hold.Release()
+	for _, anchor := range local.anchors {
+		anchor.Release()
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 	"github.com/troupe-mq/troupe/wire/record"
 )
 
-// tieredRecords reads a log from both tiers: the records of a hold from the disk, and the older ones from the store.
+// tieredRecords reads a log from both tiers: the records of an anchor from the disk, and the older ones from the store.
 type tieredRecords struct {
-	*storage.Hold
+	*storage.Anchor
 
 	tier   remote.Reader
 	shared *downloads
@@ -26,17 +26,17 @@ type downloads struct {
 	failure error           // keeps the other partitions from waiting for a failing store one after the other
 }
 
-// AppendTo is like the method of the hold.
+// AppendTo is like the method of the anchor.
 func (r tieredRecords) AppendTo(
 	b []byte, offset, upTo wire.Offset, maxBytes int,
 ) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error) {
 	if offset >= r.Start {
-		return r.Hold.AppendTo(b, offset, upTo, maxBytes)
+		return r.Anchor.AppendTo(b, offset, upTo, maxBytes)
 	}
 	longer, err := r.download(b, offset, maxBytes)
 	if err == nil && len(longer) == len(b) { // an earlier version has left a gap in the tier
 		if r.Start < upTo {
-			return r.Hold.AppendTo(b, r.Start, upTo, maxBytes)
+			return r.Anchor.AppendTo(b, r.Start, upTo, maxBytes)
 		}
 		longer, err = r.closeGap(b)
 	}
@@ -52,7 +52,7 @@ func (r tieredRecords) AppendTo(
 	return longer, next, epoch, nil
 }
 
-// download appends the next batches below the hold, if the tier has any.
+// download appends the next batches below the anchor, if the tier has any.
 func (r tieredRecords) download(b []byte, offset wire.Offset, maxBytes int) ([]byte, error) {
 	for r.shared.failure == nil {
 		records, _, err := r.tier.Read(offset, r.Start, maxBytes, true)

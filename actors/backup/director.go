@@ -52,7 +52,7 @@ type jobEnded struct{ lane *lane }
 const (
 	// tidyInterval is the longest time between two searches for expired backups and unused objects.
 	tidyInterval = time.Hour
-	// retryPause is the pause before a step is tried again. It is longer than wire.LongestHold, so cuts that keep failing
+	// retryPause is the pause before a step is tried again. It is longer than wire.LongestHalt, so cuts that keep failing
 	// leave most of the time to transactions.
 	retryPause = 2 * time.Second
 	// checkInterval is the time between two looks at the image while a job waits for a change.

@@ -3,7 +3,7 @@
 //
 //	request --> metadata log --image--> director (an actor; it works on the controller's broker)
 //	                               |        |-- maker      takes a cut, has the records copied, puts the manifest
-//	                               |        |      '--> each leader: Transactions.Hold, copier
+//	                               |        |      '--> each leader: Transactions.Halt, copier
 //	                               |        |-- restorer   creates the topics, and waits for their leaders
 //	                               |        '-- tidy       expires backups, and sweeps the store
 //	                               '--> each replica of a restored partition --> filler

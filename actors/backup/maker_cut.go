@@ -19,7 +19,7 @@ type cut struct {
 	id    uint64
 	image *metadata.Local // the metadata of the backup, once the step ReadMetadata is over
 	time  time.Time
-	ends  map[wire.BrokerID][]partitionEnd // has each broker that may hold records for the cut
+	ends  map[wire.BrokerID][]partitionEnd // has each broker that may anchor records for the cut
 
 	patterns    []string        // of the excluded topics
 	unavailable map[string]bool // excluded topics that have a partition without a leader; the cut has none of their ends
@@ -54,7 +54,7 @@ func (c *cut) take(ctx context.Context) (err error) {
 		}
 		if err != nil {
 			if rules.Step() < backup.Release {
-				_ = c.hold(ctx, rules.Held(), true) // a hold also ends by itself
+				_ = c.halt(ctx, rules.Halted(), true) // a halt also ends by itself
 			}
 			return err
 		}
@@ -92,8 +92,8 @@ func (c *cut) step(ctx context.Context, rules *backup.Cut) (*metadata.Local, err
 		return nil, err
 	}
 	switch step := rules.Step(); step {
-	case backup.Hold, backup.Release:
-		return nil, c.hold(ctx, requests, step == backup.Release)
+	case backup.Halt, backup.Release:
+		return nil, c.halt(ctx, requests, step == backup.Release)
 	case backup.ReadPositions, backup.ReadRecords, backup.ReadSchemas:
 		return nil, c.readEnds(ctx, requests)
 	case backup.ReadMetadata, backup.ConfirmMetadata:
@@ -110,24 +110,24 @@ func (c *cut) step(ctx context.Context, rules *backup.Cut) (*metadata.Local, err
 	return nil, nil
 }
 
-// hold holds or releases shards of the transactions topic.
-func (c *cut) hold(ctx context.Context, shards map[wire.BrokerID][]wire.TopicPartition, release bool) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*wire.LongestHold)
+// halt begins or releases a halt on shards of the transactions topic.
+func (c *cut) halt(ctx context.Context, shards map[wire.BrokerID][]wire.TopicPartition, release bool) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*wire.LongestHalt)
 	defer cancel()
 	return forEach(shards, func(broker wire.BrokerID, own []wire.TopicPartition) error {
-		q := &wire.HoldTransactions{Cut: c.id, Release: release}
+		q := &wire.HaltTransactions{Cut: c.id, Release: release}
 		for _, tp := range own {
 			q.Shards = append(q.Shards, tp.Partition)
 		}
-		held, err := ask(ctx, c.Backups, broker, wire.KindHoldTransactions, q, c.Hold)
+		halted, err := ask(ctx, c.Backups, broker, wire.KindHaltTransactions, q, c.Halt)
 		if err != nil {
 			return err
 		}
-		if len(held.Errs) != len(own) {
-			return fmt.Errorf("broker %d has answered for %d coordinators of transactions instead of %d", broker, len(held.Errs), len(own))
+		if len(halted.Errs) != len(own) {
+			return fmt.Errorf("broker %d has answered for %d coordinators of transactions instead of %d", broker, len(halted.Errs), len(own))
 		}
-		if err := cmp.Or(held.Errs...); err != nil {
-			return fmt.Errorf("broker %d cannot hold the commits of transactions for the backup: %s", broker, textOf(err))
+		if err := cmp.Or(halted.Errs...); err != nil {
+			return fmt.Errorf("broker %d cannot halt the commits of transactions for the backup: %s", broker, textOf(err))
 		}
 		return nil
 	})

@@ -6,23 +6,23 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Held has the records of a partition at a cut.
-type Held struct {
-	*storage.Hold
+// Anchored has the records of a partition at a cut.
+type Anchored struct {
+	*storage.Anchor
 
-	Tier *tier.Head // has the records below the hold; nil if the partition is not tiered
+	Tier *tier.Head // has the records below the anchor; nil if the partition is not tiered
 }
 
 // Cut returns the end of a partition that this broker leads, after the same checks as for the latest offset. Unless the result has
-// an error, the caller gets a hold on the records below that end, and must release it.
-func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Held) {
+// an error, the caller gets an anchor on the records below that end, and must release it.
+func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Anchored) {
 	first, past, _, err := ps.leadingHistory(q.Topic, q.Partition, wire.NoEpoch)
 	if err != nil {
 		return wire.CutEnd{Err: err}, nil
 	}
-	// The hold begins before the high watermark is read. So no record above the end has replaced one below it.
-	hold := first.Log.Hold()
-	head, start, bytes := past.part.Tier(), hold.Start, first.Log.Size()
+	// The anchor is set before the high watermark is read. So no record above the end has replaced one below it.
+	anchor := first.Log.Anchor()
+	head, start, bytes := past.part.Tier(), anchor.Start, first.Log.Size()
 	if head != nil {
 		start, bytes = head.LogStart(start), bytes+head.Bytes
 	}
@@ -31,18 +31,18 @@ func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Held) {
 	case err != nil:
 	case !view.CaughtUp:
 		err = wire.OffsetNotAvailable
-	case head != nil && head.LeavesGap(hold.Start): // the leader may still find the records in the store
+	case head != nil && head.LeavesGap(anchor.Start): // the leader may still find the records in the store
 		err = wire.Errorf(wire.OffsetNotAvailable, "the offsets %d to %d are neither in the tier nor on the leader's disk: see troupe cluster health",
-			head.End, hold.Start-1)
+			head.End, anchor.Start-1)
 	}
 	if err != nil {
-		hold.Release()
+		anchor.Release()
 		return wire.CutEnd{Err: err}, nil
 	}
 	return wire.CutEnd{
-		Start: start, End: max(view.HighWatermark, hold.Start, start), LeaderEpoch: view.LeaderEpoch,
-		SavedEpoch: hold.EpochAt(q.Saved - 1), Purged: hold.Purged, Bytes: bytes,
-	}, &Held{hold, head}
+		Start: start, End: max(view.HighWatermark, anchor.Start, start), LeaderEpoch: view.LeaderEpoch,
+		SavedEpoch: anchor.EpochAt(q.Saved - 1), Purged: anchor.Purged, Bytes: bytes,
+	}, &Anchored{anchor, head}
 }
 
 // AppendedBytes returns how many bytes the replicas of this broker have appended. It can fall after topics are deleted.

@@ -12,7 +12,7 @@
 //	transactions.go  methods that any goroutine may call, for requests from clients and from the leaders of partitions
 //	shard.go         the actor, which passes events to a txn.Coordinator and carries out the returned effects
 //	markers.go       markers for the partitions of this broker and of others
-//	hold.go          delays commits while a backup reads the ends of all partitions
+//	halt.go          delays commits while a backup reads the ends of all partitions
 //	forward.go       requests that brokers forward to each other
 //	list.go          lists of transactional ids, for operators
 //	open.go          the open transactions of the cluster, including those that hang

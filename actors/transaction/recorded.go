@@ -23,7 +23,7 @@ const (
 	callAllocated
 	callTick
 	callConfigure
-	callHold
+	callHalt
 	callRelease
 )
 
@@ -35,7 +35,7 @@ var rules = recording.Rules{Package: "cluster/txn", Variable: "c", Calls: record
 	callAllocated: "c.Allocated(%d, %e, %v, %s)",
 	callTick:      "c.Tick(%v, %s)",
 	callConfigure: "c.Configure(%v)",
-	callHold:      "c.Hold(%v, %d, %v, %s)",
+	callHalt:      "c.Halt(%v, %d, %v, %s)",
 	callRelease:   "c.Release(%v, %d, %v, %s)",
 }}
 
@@ -77,8 +77,8 @@ func (r *recordedRules) Configure(config txn.Config) {
 	r.Coordinator.Configure(config)
 }
 
-func (r *recordedRules) Hold(cut uint64, call txn.Call, view wire.View, now time.Time) txn.Effects {
-	return r.Coordinator.Hold(cut, call, r.calls.AddWithView(view, callHold, now, cut, int64(call)), now)
+func (r *recordedRules) Halt(cut uint64, call txn.Call, view wire.View, now time.Time) txn.Effects {
+	return r.Coordinator.Halt(cut, call, r.calls.AddWithView(view, callHalt, now, cut, int64(call)), now)
 }
 
 func (r *recordedRules) Release(cut uint64, call txn.Call, view wire.View, now time.Time) txn.Effects {

@@ -59,7 +59,7 @@ func failingCoordinator(now time.Time) (s *shard, reason any) {
 		}, 2, view, now))
 		end := &wire.EndTransaction{ID: wire.TransactionalID(id), Identity: producer, Commit: true, Version: wire.TransactionV2}
 		cut := math.MaxUint64 - uint64(i)
-		s.rules.Hold(cut, 5, view, now)
+		s.rules.Halt(cut, 5, view, now)
 		s.rules.Handle(end, 3, view, now)
 		for _, send := range commit(s.rules.Release(cut, 6, view, now)).Sends {
 			commit(s.rules.Written(send.Number, &wire.WrittenMarkers{Markers: []wire.WrittenMarker{{Errs: []error{nil}}}}, nil, view, now))

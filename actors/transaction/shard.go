@@ -19,7 +19,7 @@ type shard struct {
 	runtime      *coordinator.Runtime
 	rules        *recordedRules // nil until the partition is loaded
 	calls        map[txn.Call]*ask
-	holds        map[txn.Call]chan<- error // holds and releases without an answer
+	halts        map[txn.Call]chan<- error // halts and releases without an answer
 
 	emitted   uint64 // number of the last txn.Effects with records
 	committed uint64 // number of the last txn.Effects whose records are committed
@@ -61,7 +61,7 @@ type configured struct{}
 type tick struct{}
 
 func newShard(t *Transactions, r *coordinator.Runtime) *shard {
-	return &shard{transactions: t, runtime: r, calls: make(map[txn.Call]*ask), holds: make(map[txn.Call]chan<- error)}
+	return &shard{transactions: t, runtime: r, calls: make(map[txn.Call]*ask), halts: make(map[txn.Call]chan<- error)}
 }
 
 // Receive implements coordinator.State.
@@ -77,8 +77,8 @@ func (s *shard) Receive(ctx actor.Context) {
 	case *cancel:
 		delete(s.calls, msg.call)
 		s.rules.Cancel(msg.id, msg.call)
-	case *hold:
-		s.perform(ctx, s.onHold(msg))
+	case *halt:
+		s.perform(ctx, s.onHalt(msg))
 	case *written:
 		s.perform(ctx, s.rules.Written(msg.number, msg.reply, msg.err, view, now))
 	case *allocated:
@@ -148,9 +148,9 @@ func (s *shard) Stopping() { s.deadline.Stop() }
 // perform carries out the effects that a method of txn.Coordinator has returned. It first sends the answers that need not
 // wait for records. Then it appends the records, sends markers, requests producer ids, and sets the timer of the next tick.
 func (s *shard) perform(ctx actor.Context, e txn.Effects) {
-	for _, a := range e.Holds {
-		s.holds[a.Call] <- a.Err
-		delete(s.holds, a.Call)
+	for _, a := range e.Halts {
+		s.halts[a.Call] <- a.Err
+		delete(s.halts, a.Call)
 	}
 	held := s.reply(e.Answers)
 	if len(e.Records) > 0 {

@@ -11,9 +11,9 @@ type Step int8
 
 // The steps of a Cut, in their order.
 const (
-	// Hold makes every coordinator of transactions stop deciding commits, and finish the markers of the commits that it has
+	// Halt makes every coordinator of transactions stop deciding commits, and finish the markers of the commits that it has
 	// decided. Then each committed transaction has all its markers, and each other transaction has no commit marker.
-	Hold Step = iota
+	Halt Step = iota
 	// ReadPositions reads the ends of the topics with the offsets of groups and share groups. They come first, so that no
 	// saved position is ahead of the saved records.
 	ReadPositions
@@ -25,10 +25,10 @@ const (
 	// ReadSchemas reads the end of _schemas. It comes last, because a schema is registered before its first record is written. A
 	// cut without this topic skips the step.
 	ReadSchemas
-	// Release lets the coordinators go on. Each must confirm that it has held without a break.
+	// Release lets the coordinators go on. Each must confirm that it has halted without a break.
 	Release
 	// ConfirmMetadata gets an image with all changes again. The transactions topic must still have the same leaders, or must
-	// still not exist. A replaced coordinator that lacks the newest image confirms its hold while its successor commits.
+	// still not exist. A replaced coordinator that lacks the newest image confirms its halt while its successor commits.
 	// The same goes for _schemas, whose replaced leader may have reported an outdated end.
 	ConfirmMetadata
 	// Done means that the cut is valid.
@@ -48,10 +48,10 @@ const (
 // A leader reports its high watermark only once it has caught up, as for ListOffsets. The cut relies on no lease and no clock.
 // It relies on clean elections: the broker that an image names as the leader has all records that were committed before.
 type Cut struct {
-	step Step
-	view wire.View
-	held map[wire.BrokerID][]wire.TopicPartition // shards of the transactions topic
-	omit func(topic string) bool
+	step   Step
+	view   wire.View
+	halted map[wire.BrokerID][]wire.TopicPartition // shards of the transactions topic
+	omit   func(topic string) bool
 }
 
 // positionTopics are the topics that the step ReadPositions reads.
@@ -69,9 +69,9 @@ func (c *Cut) View() wire.View { return c.view }
 // Requests returns the partitions that the present step asks about, by leader. It fails if one of them has no leader.
 func (c *Cut) Requests() (requests map[wire.BrokerID][]wire.TopicPartition, err error) {
 	switch c.step {
-	case Hold:
-		c.held, err = c.byLeader([]string{wire.TransactionsTopic})
-		return c.held, err
+	case Halt:
+		c.halted, err = c.byLeader([]string{wire.TransactionsTopic})
+		return c.halted, err
 	case ReadPositions:
 		return c.byLeader(positionTopics)
 	case ReadRecords:
@@ -85,14 +85,14 @@ func (c *Cut) Requests() (requests map[wire.BrokerID][]wire.TopicPartition, err 
 	case ReadSchemas:
 		return c.byLeader([]string{wire.SchemasTopic})
 	case Release:
-		return c.held, nil
+		return c.halted, nil
 	case ReadMetadata, ConfirmMetadata, Done:
 	}
 	return nil, nil
 }
 
-// Held returns the shards that the step Hold has asked, by leader.
-func (c *Cut) Held() map[wire.BrokerID][]wire.TopicPartition { return c.held }
+// Halted returns the shards that the step Halt has asked, by leader.
+func (c *Cut) Halted() map[wire.BrokerID][]wire.TopicPartition { return c.halted }
 
 // Advance ends the present step. Only the steps that read the metadata need an image.
 func (c *Cut) Advance(image wire.View) error {

@@ -78,7 +78,7 @@ func takeCut(first, next *cutView, from Step) (c *Cut, steps []string, err error
 	return c, steps, nil
 }
 
-func TestCutReadsPositionsThenRecordsThenSchemasOfNewImageDuringHold(t *testing.T) {
+func TestCutReadsPositionsThenRecordsThenSchemasOfNewImageDuringHalt(t *testing.T) {
 	next := newCutView()
 	next.topics["orders"].partitions[0] = wire.Partition{Leader: 2, LeaderEpoch: 1}
 	next.topics["new"] = &cutTopic{6, []wire.Partition{{Leader: 1}}}
@@ -135,15 +135,15 @@ func TestCutFailsIfCoordinatorsChange(t *testing.T) {
 }
 
 func TestCutFailsWithoutLeader(t *testing.T) {
-	for topic, step := range map[string]Step{wire.TransactionsTopic: Hold, wire.ShareStateTopic: ReadPositions, "orders": ReadRecords} {
+	for topic, step := range map[string]Step{wire.TransactionsTopic: Halt, wire.ShareStateTopic: ReadPositions, "orders": ReadRecords} {
 		view := newCutView()
 		view.topics[topic].partitions[0].Leader = wire.NoBroker
-		c, _, err := takeCut(view, view, Hold)
+		c, _, err := takeCut(view, view, Halt)
 		if err == nil || c.Step() != step || !strings.Contains(err.Error(), topic) {
 			t.Errorf("the cut ends in step %d with %v, want an error about %s in step %d", c.Step(), err, topic, step)
 		}
-		if held := len(c.Held()) > 0; held != (step > Hold) {
-			t.Errorf("shards to release after a failure in step %d = %v, want some only after the hold", step, c.Held())
+		if halted := len(c.Halted()) > 0; halted != (step > Halt) {
+			t.Errorf("shards to release after a failure in step %d = %v, want some only after the halt", step, c.Halted())
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 //
 //	New, Replay ..., Loaded     at the start, in this order
 //	Handle, Cancel              requests
-//	Hold, Release               requests of a backup
+//	Halt, Release               requests of a backup
 //	Committed, Written, Allocated
 //	                            outcomes of earlier Effects
 //	Tick                        when the Deadline in the last Effects has come
@@ -38,8 +38,8 @@ type Coordinator struct {
 	needing  []*transaction    // transactions that wait for a producer id, oldest first
 	expected int               // producer ids that were requested and have not arrived
 
-	hold     *hold          // nil unless a backup delays the commits
-	delaying []*transaction // transactions with requests that a hold has delayed, oldest first
+	halt     *halt          // nil unless a backup delays the commits
+	delaying []*transaction // transactions with requests that a halt has delayed, oldest first
 
 	mutant Mutant
 }
@@ -115,7 +115,7 @@ type request struct {
 	call  Call
 	until time.Time // when the coordinator refuses a waiting request; zero if it has not waited yet
 
-	delayed bool // a hold has delayed the request
+	delayed bool // a halt has delayed the request
 }
 
 // Handle handles a request. The answer may be in the Effects of a later event.
@@ -222,11 +222,11 @@ func failed(q wire.TransactionRequest, err error) wire.TransactionReply {
 // end completes the effects of an event.
 func (c *Coordinator) end(t *turn) Effects {
 	c.sendMarkers(t)
-	c.confirmHold(t)
+	c.confirmHalt(t)
 	if len(t.Records) > 0 {
 		c.emitted++
 	}
-	t.Deadline = c.holdDeadline(t.now)
+	t.Deadline = c.haltDeadline(t.now)
 	if len(c.alarms) > 0 && (t.Deadline.IsZero() || c.alarms[0].alarm.Before(t.Deadline)) {
 		t.Deadline = c.alarms[0].alarm
 	}

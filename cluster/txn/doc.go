@@ -30,7 +30,7 @@
 //	Complete* is emitted once every partition has its marker
 //	an id has one transaction at a time: requests that arrive during Prepare* wait, or get CONCURRENT_TRANSACTIONS
 //	after epoch 32766, a producer gets another producer id: only markers have epoch 32767
-//	from the confirmation of a hold to its end, no transaction is in the state PrepareCommit
+//	from the confirmation of a halt to its end, no transaction is in the state PrepareCommit
 //	each call gets one answer, at once or later; a cancelled call gets none
 //	the same calls at the same times give the same effects
 //
@@ -43,7 +43,7 @@
 //	markers.go              which broker gets which markers, and when markers are repeated
 //	waiting.go              requests that wait for the end of the previous transaction
 //	timeouts.go             transactions that take too long, and unused ids
-//	hold.go                 commits that wait while a backup reads the ends of all partitions
+//	halt.go                 commits that wait while a backup reads the ends of all partitions
 //	describe.go             what operators see
 //	records.go              the format of the log
 //	config.go               limits and timeouts

@@ -21,8 +21,8 @@ type Answer struct {
 	Held bool
 }
 
-// HoldAnswer is the answer to a call of Coordinator.Hold or Coordinator.Release. It waits for no record.
-type HoldAnswer struct {
+// HaltAnswer is the answer to a call of Coordinator.Halt or Coordinator.Release. It waits for no record.
+type HaltAnswer struct {
 	Call Call
 	Err  error
 }
@@ -41,7 +41,7 @@ type Effects struct {
 	// Coordinator.Committed.
 	Records []Record
 	Answers []Answer
-	Holds   []HoldAnswer
+	Halts   []HaltAnswer
 	// Sends has messages that the actor can send at once: the committed log already has the decisions to commit or abort their
 	// transactions.
 	Sends []Send
@@ -73,7 +73,7 @@ type turn struct {
 	ready []*transaction // transactions with markers to send
 }
 
-// maxTurnRecords limits the records for one event (see the type turn) if many transactional ids expire, or if a hold has delayed
+// maxTurnRecords limits the records for one event (see the type turn) if many transactional ids expire, or if a halt has delayed
 // many commits. The coordinator handles the remaining ids in later events.
 const maxTurnRecords = 10_000
 

@@ -95,7 +95,7 @@ func errState(x *transaction, commit bool) error {
 
 // decideFor commits or aborts the transaction of x, as its producer requests.
 func (c *Coordinator) decideFor(t *turn, r *request, x *transaction, q *wire.EndTransaction) {
-	if q.Commit && c.hold != nil {
+	if q.Commit && c.halt != nil {
 		c.delay(t, r, x)
 		return
 	}

@@ -117,7 +117,7 @@ func (h *harness) apply(e Effects) {
 			h.answer(a)
 		}
 	}
-	for _, a := range e.Holds {
+	for _, a := range e.Halts {
 		h.answer(Answer{Call: a.Call, Reply: &wire.TransactionProducer{Err: a.Err}}) // in the form that harness.expect checks
 	}
 	h.sends = append(h.sends, e.Sends...)

@@ -77,10 +77,10 @@ func playRandomly(t *testing.T, seed uint64) {
 				h.load()
 			}
 		case 19:
-			call = [...]func(uint64) Call{h.hold, h.hold, h.release}[r.IntN(3)](r.Uint64N(2))
+			call = [...]func(uint64) Call{h.halt, h.halt, h.release}[r.IntN(3)](r.Uint64N(2))
 		}
-		if hold := h.c.hold; hold != nil && hold.confirmed && h.c.counts[prepareCommit] > 0 {
-			t.Fatalf("commits without all markers during a confirmed hold = %d, want 0", h.c.counts[prepareCommit])
+		if halt := h.c.halt; halt != nil && halt.confirmed && h.c.counts[prepareCommit] > 0 {
+			t.Fatalf("commits without all markers during a confirmed halt = %d, want 0", h.c.counts[prepareCommit])
 		}
 		if call != 0 {
 			asked[call] = id

@@ -11,7 +11,7 @@ const (
 	TimeoutWithoutBump        Mutant = "timeout-without-bump"           // the abort after a timeout does not raise the epoch
 	RetryEndsNextTransaction  Mutant = "retry-ends-next-transaction"    // a repeated EndTxn request ends the next transaction
 	ExhaustedEpochWraps       Mutant = "exhausted-epoch-wraps"          // after the highest epoch, a producer keeps its producer id
-	HoldIgnoresMarkers        Mutant = "hold-ignores-markers"           // the coordinator confirms a hold while a commit lacks markers
+	HaltIgnoresMarkers        Mutant = "halt-ignores-markers"           // the coordinator confirms a halt while a commit lacks markers
 )
 
 // Mutate enables a mutant. Brokers never call it.

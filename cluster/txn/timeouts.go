@@ -8,10 +8,10 @@ import (
 )
 
 // Tick performs the actions that are due: it aborts slow transactions, removes unused ids, repeats markers, refuses
-// requests that have waited too long, and ends an expired hold.
+// requests that have waited too long, and ends an expired halt.
 func (c *Coordinator) Tick(view wire.View, now time.Time) Effects {
 	t := &turn{view: view, now: now}
-	c.expireHold(t)
+	c.expireHalt(t)
 	for len(c.alarms) > 0 && !c.alarms[0].alarm.After(now) && !t.full() {
 		x := heap.Pop(&c.alarms).(*transaction)
 		c.expireWaiting(t, x)

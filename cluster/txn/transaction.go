@@ -18,7 +18,7 @@ type transaction struct {
 	marking   *marking   // progress of the markers; nil unless the state is prepareCommit or prepareAbort
 	inherited bool       // a previous coordinator has begun the present transaction
 	waiting   []*request // requests that wait for the end of the transaction or for a producer id, oldest first
-	delayed   []*request // requests that wait for the end of a hold, oldest first
+	delayed   []*request // requests that wait for the end of a halt, oldest first
 	needsID   bool       // this transactional id waits for a producer id
 	earliest  time.Time  // no timeout aborts the transaction before this time; set when a producer id could not be allocated
 	clientID  string     // of the client that sent the last successful InitProducerID; not persisted

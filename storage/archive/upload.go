@@ -20,7 +20,7 @@ type Source struct {
 	Records Records
 }
 
-// Records reads the batches of a partition, as a *storage.Hold does.
+// Records reads the batches of a partition, as a *storage.Anchor does.
 type Records interface {
 	AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error)
 	Release()

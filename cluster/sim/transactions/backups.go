@@ -78,9 +78,9 @@ func (a *attempt) step() {
 	}
 	next := func() { a.advance(nil) }
 	switch step {
-	case backup.Hold, backup.Release:
+	case backup.Halt, backup.Release:
 		a.askAll(asked, func(to *broker, shards []wire.TopicPartition, done func(error)) {
-			a.hold(to, shards, step == backup.Release, done)
+			a.halt(to, shards, step == backup.Release, done)
 		}, next)
 	case backup.ReadPositions:
 		if w.mutant == PositionsAfterRecords {
@@ -152,31 +152,31 @@ func (a *attempt) fail(err error) {
 	a.failed = true
 	a.w.Note(a.name(), "fails: %v", err)
 	a.w.stats.FailedCuts++
-	a.askAll(a.cut.Held(), func(to *broker, shards []wire.TopicPartition, done func(error)) { a.hold(to, shards, true, done) }, func() {})
+	a.askAll(a.cut.Halted(), func(to *broker, shards []wire.TopicPartition, done func(error)) { a.halt(to, shards, true, done) }, func() {})
 	a.end()
 }
 
 func (a *attempt) end() { a.w.At(a.w.Between(0, time.Second), a.process, a.begin) }
 
-// hold sends a hold or a release to a broker. A second copy may arrive later, also at the broker's next process.
-func (a *attempt) hold(to *broker, shards []wire.TopicPartition, release bool, done func(error)) {
+// halt sends a halt or a release to a broker. A second copy may arrive later, also at the broker's next process.
+func (a *attempt) halt(to *broker, shards []wire.TopicPartition, release bool, done func(error)) {
 	w := a.w
-	if w.mutant == NoHold {
+	if w.mutant == NoHalt {
 		done(nil)
 		return
 	}
-	q := &wire.HoldTransactions{Cut: a.id, Release: release}
+	q := &wire.HaltTransactions{Cut: a.id, Release: release}
 	for _, p := range shards {
 		q.Shards = append(q.Shards, p.Partition)
 	}
 	call(w, a.process, to, requestTimeout, func(answer func(struct{}, error)) {
-		to.hold(q, func(err error) { answer(struct{}{}, err) })
+		to.halt(q, func(err error) { answer(struct{}{}, err) })
 	}, func(_ struct{}, err error) { done(err) })
 	if w.FaultOccurs(w.profile.Late, 30) {
 		w.stats.LateMessages++
-		w.At(w.Between(0, 2*wire.LongestHold), nil, func() {
+		w.At(w.Between(0, 2*wire.LongestHalt), nil, func() {
 			if to.process != nil {
-				w.At(0, to.process, func() { to.hold(q, func(error) {}) })
+				w.At(0, to.process, func() { to.halt(q, func(error) {}) })
 			}
 		})
 	}

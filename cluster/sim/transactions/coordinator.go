@@ -19,7 +19,7 @@ type coordinator struct {
 	loading bool
 	calls   map[txn.Call]func(wire.TransactionReply, error)
 	order   []txn.Call               // keys of coordinator.calls, oldest first, so that a seed always gives the same run
-	holds   map[txn.Call]func(error) // holds and releases without an answer
+	halts   map[txn.Call]func(error) // halts and releases without an answer
 
 	allocatedAt time.Duration // when the last requested producer id arrives
 
@@ -32,7 +32,7 @@ type coordinator struct {
 
 func newCoordinator(l *leader) *coordinator {
 	c := &coordinator{w: l.w, loading: true, calls: make(map[txn.Call]func(wire.TransactionReply, error)), rules: txn.New(l.w.config, l.epoch)}
-	c.holds = make(map[txn.Call]func(error))
+	c.halts = make(map[txn.Call]func(error))
 	c.appends = appends{leader: l, fail: c.restart}
 	c.rules.Mutate(txn.Mutant(l.w.mutant))
 	c.load(func(b *batch) {
@@ -64,10 +64,10 @@ func (c *coordinator) end(why error) {
 			answer(nil, notCoordinator(why))
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(c.holds)) {
-		c.holds[id](notCoordinator(why))
+	for _, id := range slices.Sorted(maps.Keys(c.halts)) {
+		c.halts[id](notCoordinator(why))
 	}
-	c.calls, c.order, c.holds = nil, nil, nil
+	c.calls, c.order, c.halts = nil, nil, nil
 }
 
 // notCoordinator returns the error that clients get when a coordinator ends.
@@ -95,7 +95,7 @@ func (c *coordinator) handle(q wire.TransactionRequest, answer func(wire.Transac
 
 // perform carries out the effects that a method of txn.Coordinator has returned.
 func (c *coordinator) perform(e txn.Effects) {
-	c.answerHolds(e.Holds)
+	c.answerHalts(e.Halts)
 	var held []func()
 	for _, a := range e.Answers {
 		answer := c.calls[a.Call]

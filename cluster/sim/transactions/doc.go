@@ -34,12 +34,12 @@
 //   - the coordinator of a group returns the committed offsets that follow from its log
 //
 // Each valid cut is restored: the logs end at the cut, and then get an abort marker for each open transaction. These
-// invariants are checked for cuts (restore.go, hold.go):
+// invariants are checked for cuts (restore.go, halt.go):
 //
 //   - each transaction is whole or absent, with its offsets, and none stays open
 //   - a transaction is whole if it was committed before the cut began
 //   - no committed position is ahead of its records
-//   - a hold delays the end of a transaction for at most wire.LongestHold
+//   - a halt delays the end of a transaction for at most wire.LongestHalt
 //
 // After the faults have ended, a cut must be valid, and every client must commit transactions again.
 // Then the clients stop, and all transactions

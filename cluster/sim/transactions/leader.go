@@ -31,9 +31,9 @@ type leader struct {
 
 	shard shard // nil unless the partition belongs to an internal topic
 
-	// The last hold that a coordinator of this leader has confirmed. Only mutants use it.
-	heldCut uint64
-	heldBy  *coordinator
+	// The last halt that a coordinator of this leader has confirmed. Only mutants use it.
+	haltedCut uint64
+	haltedBy  *coordinator
 }
 
 // shard is a coordinator of transactions or groups, which stores its state in one partition of an internal topic.

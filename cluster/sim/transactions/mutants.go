@@ -34,13 +34,13 @@ const (
 	AbortedRecordReplacesKey  Mutant = "aborted-record-replaces-key"
 	MarkerCompactedBeforeData Mutant = "marker-compacted-before-data"
 
-	NoHold                     Mutant = "no-hold"
-	HoldIgnoresMarkers                = Mutant(txn.HoldIgnoresMarkers)
-	HoldSurvivesCoordinator    Mutant = "hold-survives-coordinator"
+	NoHalt                     Mutant = "no-halt"
+	HaltIgnoresMarkers                = Mutant(txn.HaltIgnoresMarkers)
+	HaltSurvivesCoordinator    Mutant = "halt-survives-coordinator"
 	ReplacedCoordinatorTrusted Mutant = "replaced-coordinator-trusted"
-	ExpiredHoldConfirmed       Mutant = "expired-hold-confirmed"
-	RepeatedHoldAdmitted       Mutant = "repeated-hold-admitted"
-	HoldTooLong                Mutant = "hold-too-long"
+	ExpiredHaltConfirmed       Mutant = "expired-halt-confirmed"
+	RepeatedHaltAdmitted       Mutant = "repeated-halt-admitted"
+	HaltTooLong                Mutant = "halt-too-long"
 	PositionsAfterRecords      Mutant = "positions-after-records"
 	EndBeforeCaughtUp          Mutant = "end-before-caught-up"
 	RestoreLeavesOpen          Mutant = "restore-leaves-open"
@@ -91,12 +91,12 @@ var Mutants = play.Mutants[Profile]{
 		Focus: compacting,
 	},
 	{Name: MarkerCompactedBeforeData, Does: "compaction removes a marker before the records of its transaction", Focus: compacting},
-	{Name: NoHold, Does: "a cut does not hold the coordinators", Focus: cutting},
-	{Name: HoldIgnoresMarkers, Does: "a coordinator confirms a hold while a commit lacks markers", Focus: func(p *Profile) {
+	{Name: NoHalt, Does: "a cut does not halt the coordinators", Focus: cutting},
+	{Name: HaltIgnoresMarkers, Does: "a coordinator confirms a halt while a commit lacks markers", Focus: func(p *Profile) {
 		cutting(p)
 		p.SlowAppends = true
 	}},
-	{Name: HoldSurvivesCoordinator, Does: "a coordinator confirms the release of its predecessor's hold", Focus: func(p *Profile) {
+	{Name: HaltSurvivesCoordinator, Does: "a coordinator confirms the release of its predecessor's halt", Focus: func(p *Profile) {
 		cutting(p)
 		p.Restart = true
 	}},
@@ -104,12 +104,12 @@ var Mutants = play.Mutants[Profile]{
 		cutting(p)
 		p.CutMoves, p.SlowImages, p.Processors, p.Faults = true, true, 3, 20*time.Second
 	}},
-	{Name: ExpiredHoldConfirmed, Does: "a coordinator confirms the release of an expired hold", Focus: cuttingSlowly},
-	{Name: RepeatedHoldAdmitted, Does: "a late copy of a hold begins the expired hold again", Focus: func(p *Profile) {
+	{Name: ExpiredHaltConfirmed, Does: "a coordinator confirms the release of an expired halt", Focus: cuttingSlowly},
+	{Name: RepeatedHaltAdmitted, Does: "a late copy of a halt begins the expired halt again", Focus: func(p *Profile) {
 		cuttingSlowly(p)
 		p.Late, p.Faults = true, 20*time.Second
 	}},
-	{Name: HoldTooLong, Does: "a hold delays commits for more than a second", Focus: cuttingSlowly},
+	{Name: HaltTooLong, Does: "a halt delays commits for more than a second", Focus: cuttingSlowly},
 	{Name: PositionsAfterRecords, Does: "a cut reads the positions of groups after the records", Focus: func(p *Profile) {
 		cutting(p)
 		p.Lossy, p.SlowCuts, p.Pause = true, 0, 200*time.Millisecond
@@ -130,7 +130,7 @@ func cutting(p *Profile) {
 
 func cuttingSlowly(p *Profile) {
 	cutting(p)
-	p.SlowCuts = 2 * wire.LongestHold
+	p.SlowCuts = 2 * wire.LongestHalt
 }
 
 func moving(p *Profile) { p.Move, p.Kill, p.SlowAppends = true, true, true }

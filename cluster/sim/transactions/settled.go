@@ -84,7 +84,7 @@ func (w *World) checkPartition(p *partition) string {
 		if s.loading || len(s.queue) > 0 {
 			return "the coordinator still loads its partition or appends records"
 		}
-		if len(s.calls)+len(s.holds) > 0 {
+		if len(s.calls)+len(s.halts) > 0 {
 			return "a request has no answer"
 		}
 		if found := s.compareWithLog(); found != "" {

@@ -33,9 +33,9 @@ type Stats struct {
 	LostMessages, LateMessages                 int64
 
 	Cuts, FailedCuts                   int64 // cuts that were valid during the faults, and attempts that have failed
-	HeldEnds                           int64 // requests to end a transaction that a hold has delayed
-	RepeatedHolds, RivalHolds          int64 // holds refused as late copies, and because another cut holds the coordinator
-	ReplacedHolds                      int64 // releases that a replaced coordinator has confirmed
+	HaltedEnds                         int64 // requests to end a transaction that a halt has delayed
+	RepeatedHalts, RivalHalts          int64 // halts refused as late copies, and because another cut halts the coordinator
+	ReplacedHalts                      int64 // releases that a replaced coordinator has confirmed
 	RestoredCommits, RestoredPositions int64 // transactions and positions of monitors in restored clusters
 	AbortedByRestore                   int64 // abort markers that restores have appended
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Hold keeps the records of a log readable as they are, so that a backup can copy them. While a log has a hold, compaction
+// Anchor keeps the records of a log readable as they are, so that a backup can copy them. While a log has an anchor, compaction
 // and retention pause. Delete-records still moves the log start, but removes no file.
 //
-// Clients matter more than a backup, so holds have no effect on a disk that is nearly full. A compaction may also be just
-// about to replace segments. A Hold notices both, and then fails to read. Any goroutine may use a Hold.
-type Hold struct {
-	Start  wire.Offset // log start offset when the hold began
+// Clients matter more than a backup, so anchors have no effect on a disk that is nearly full. A compaction may also be just
+// about to replace segments. An Anchor notices both, and then fails to read. Any goroutine may use an Anchor.
+type Anchor struct {
+	Start  wire.Offset // log start offset when the anchor was set
 	Purged wire.Offset // tombstones and markers may be missing below this offset
 
 	log               *Log
@@ -22,44 +22,44 @@ type Hold struct {
 	released          atomic.Bool
 }
 
-// holdsNeedFreePercent is the share of a disk that must be free for holds to have an effect.
-const holdsNeedFreePercent = 10
+// anchorsNeedFreePercent is the share of a disk that must be free for anchors to have an effect.
+const anchorsNeedFreePercent = 10
 
-// Hold begins a hold. It does not wait for the disk. The caller must call Release.
-func (l *Log) Hold() *Hold {
-	l.holds.Add(1)
+// Anchor sets an anchor on the log. It does not wait for the disk. The caller must call Release.
+func (l *Log) Anchor() *Anchor {
+	l.anchors.Add(1)
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return &Hold{
+	return &Anchor{
 		Start: l.StartOffset(), Purged: wire.Offset(l.compaction.purged.Load()),
 		log: l, epochs: slices.Clone(l.epochs.starts), generation: l.Generation(), swaps: l.swaps.Load(),
 	}
 }
 
 // Dir returns the directory of the log.
-func (h *Hold) Dir() *Dir { return h.log.dir }
+func (h *Anchor) Dir() *Dir { return h.log.dir }
 
-// Release ends the hold. Only the first call has an effect.
-func (h *Hold) Release() {
+// Release removes the anchor. Only the first call has an effect.
+func (h *Anchor) Release() {
 	if !h.released.Swap(true) {
-		h.log.holds.Add(-1)
+		h.log.anchors.Add(-1)
 	}
 }
 
-// isHeld returns whether segments must stay because of a Hold.
-func (l *Log) isHeld() bool {
-	if l.holds.Load() == 0 {
+// isAnchored returns whether segments must stay because of an Anchor.
+func (l *Log) isAnchored() bool {
+	if l.anchors.Load() == 0 {
 		return false
 	}
 	total, free, err := l.dir.fsys.Space(l.dir.path)
-	return err != nil || l.dir.Writable() && free >= total/100*holdsNeedFreePercent
+	return err != nil || l.dir.Writable() && free >= total/100*anchorsNeedFreePercent
 }
 
 // EpochAt returns the leader epoch of the record at an offset. It returns wire.NoEpoch for an offset below Start.
-func (h *Hold) EpochAt(offset wire.Offset) wire.LeaderEpoch { return epochAt(h.epochs, offset) }
+func (h *Anchor) EpochAt(offset wire.Offset) wire.LeaderEpoch { return epochAt(h.epochs, offset) }
 
 // AppendTo appends whole batches to b, as Log.ReadBuffer reads them. The offset must be below upTo, which is the end of a batch.
-func (h *Hold) AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error) {
+func (h *Anchor) AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []byte, next wire.Offset, epoch wire.LeaderEpoch, err error) {
 	l, before := h.log, len(b)
 	if err := h.check(offset); err != nil {
 		return b, offset, wire.NoEpoch, err
@@ -82,8 +82,8 @@ func (h *Hold) AppendTo(b []byte, offset, upTo wire.Offset, maxBytes int) (_ []b
 	return b[:before+whole], next, epoch, err
 }
 
-// check returns an error if the log no longer has the same records from an offset on as when the hold began.
-func (h *Hold) check(offset wire.Offset) error {
+// check returns an error if the log no longer has the same records from an offset on as when the anchor was set.
+func (h *Anchor) check(offset wire.Offset) error {
 	l := h.log
 	l.mu.RLock()
 	removed := offset < l.segments[0].base
@@ -95,7 +95,7 @@ func (h *Hold) check(offset wire.Offset) error {
 		return l.errTruncating()
 	case removed || l.swaps.Load() != h.swaps:
 		return wire.Errorf(wire.KafkaStorageError,
-			"records of %s were deleted or compacted before they were copied; they are kept only while %d %% of the disk are free", l.ref, holdsNeedFreePercent)
+			"records of %s were deleted or compacted before they were copied; they are kept only while %d %% of the disk are free", l.ref, anchorsNeedFreePercent)
 	}
 	return nil
 }

@@ -16,14 +16,14 @@ type roomyFS struct {
 
 func (f roomyFS) Space(string) (total, free int64, err error) { return 100e9, *f.free, nil }
 
-func readHeld(h *Hold, upTo wire.Offset) (all []byte, err error) {
+func readAnchored(h *Anchor, upTo wire.Offset) (all []byte, err error) {
 	for from := h.Start; from < upTo && err == nil; {
 		all, from, _, err = h.AppendTo(all, from, upTo, 300)
 	}
 	return all, err
 }
 
-func TestHoldKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
+func TestAnchorKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
 	retain := func(k *keyedLog) {
 		if _, _, err := k.ApplyRetention(k.now, k.EndOffset()); err != nil {
 			k.t.Fatal(err)
@@ -52,12 +52,12 @@ func TestHoldKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
 				k.put("key=value")
 			}
 			k.settleAll()
-			hold, end, want := k.Hold(), k.EndOffset(), readAll(t, k.Log, 1000)
+			anchor, end, want := k.Anchor(), k.EndOffset(), readAll(t, k.Log, 1000)
 			k.put("key=newer")
 			k.settleAll()
 			size := k.Size()
 			remove(k)
-			got, err := readHeld(hold, end)
+			got, err := readAnchored(anchor, end)
 			if free < 10e9 {
 				if !errors.Is(err, wire.KafkaStorageError) || k.Size() == size {
 					t.Errorf("%s on a full disk: read = %v with %d of %d bytes left, want an error and a smaller log", name, err, k.Size(), size)
@@ -65,10 +65,10 @@ func TestHoldKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
 				continue
 			}
 			if err != nil || !bytes.Equal(got, want) {
-				t.Errorf("%s: the hold has read %d bytes, %v; want the %d bytes of its beginning", name, len(got), err, len(want))
+				t.Errorf("%s: the anchor has read %d bytes, %v; want the %d bytes of its beginning", name, len(got), err, len(want))
 			}
-			hold.Release()
-			hold.Release()
+			anchor.Release()
+			anchor.Release()
 			if remove(k); k.Size() == size {
 				t.Errorf("%s: the log still has %d bytes after the release, want fewer", name, size)
 			}
@@ -76,14 +76,14 @@ func TestHoldKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
 	}
 }
 
-func TestHoldOfClosedLogFails(t *testing.T) {
+func TestAnchorOfClosedLogFails(t *testing.T) {
 	l := openLog(t, openDir(t, t.TempDir()), testLogConfig())
 	fill(t, l, 3, 1)
-	hold := l.Hold()
+	anchor := l.Anchor()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readHeld(hold, 6); !errors.Is(err, wire.KafkaStorageError) {
+	if _, err := readAnchored(anchor, 6); !errors.Is(err, wire.KafkaStorageError) {
 		t.Errorf("read after the log was closed = %v, want KAFKA_STORAGE_ERROR", err)
 	}
 }

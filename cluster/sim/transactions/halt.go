@@ -8,10 +8,10 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// hold holds or releases coordinators on this broker, as package actors/transaction does. It calls done with the first error.
-func (b *broker) hold(q *wire.HoldTransactions, done func(error)) {
-	if err := b.cuts.Admit(q); err != nil && b.w.mutant != RepeatedHoldAdmitted {
-		b.w.stats.RepeatedHolds++
+// halt begins or releases a halt of the coordinators on this broker, as package actors/transaction does. It calls done with the first error.
+func (b *broker) halt(q *wire.HaltTransactions, done func(error)) {
+	if err := b.cuts.Admit(q); err != nil && b.w.mutant != RepeatedHaltAdmitted {
+		b.w.stats.RepeatedHalts++
 		done(err)
 		return
 	}
@@ -26,28 +26,28 @@ func (b *broker) hold(q *wire.HoldTransactions, done func(error)) {
 	for _, number := range q.Shards {
 		l := b.leaderForCut(func(l *leader) bool { return l.Topic == wire.TransactionsTopic && l.Partition == number })
 		if c, ok := l.shardOf().(*coordinator); ok && !c.loading {
-			c.hold(q, settle)
+			c.halt(q, settle)
 		} else {
 			settle(wire.NotCoordinator)
 		}
 	}
 }
 
-func (c *coordinator) hold(q *wire.HoldTransactions, done func(error)) {
+func (c *coordinator) halt(q *wire.HaltTransactions, done func(error)) {
 	w, l := c.w, c.leader
 	w.lastCall++
 	id, view, now := txn.Call(w.lastCall), l.broker.image, l.broker.clock()
-	c.holds[id] = func(err error) {
+	c.halts[id] = func(err error) {
 		w.Note(l.name(), "%s answers %+v: %v", l.broker.name(), *q, err)
 		switch {
 		case wire.Code(err) == wire.ConcurrentTransactions:
-			w.stats.RivalHolds++
+			w.stats.RivalHalts++
 		case err == nil && !q.Release:
-			l.heldCut, l.heldBy = q.Cut, c
+			l.haltedCut, l.haltedBy = q.Cut, c
 		case err == nil && !l.isPresent():
-			w.stats.ReplacedHolds++
-		case err != nil && q.Release && l.heldCut == q.Cut:
-			if l.heldBy == c && w.mutant == ExpiredHoldConfirmed || l.heldBy != c && w.mutant == HoldSurvivesCoordinator {
+			w.stats.ReplacedHalts++
+		case err != nil && q.Release && l.haltedCut == q.Cut:
+			if l.haltedBy == c && w.mutant == ExpiredHaltConfirmed || l.haltedBy != c && w.mutant == HaltSurvivesCoordinator {
 				err = nil
 			}
 		}
@@ -56,37 +56,37 @@ func (c *coordinator) hold(q *wire.HoldTransactions, done func(error)) {
 	switch {
 	case q.Release:
 		c.perform(c.rules.Release(q.Cut, id, view, now))
-	case w.mutant == HoldTooLong:
-		c.perform(c.rules.Hold(q.Cut, id, view, now.Add(wire.LongestHold/2)))
+	case w.mutant == HaltTooLong:
+		c.perform(c.rules.Halt(q.Cut, id, view, now.Add(wire.LongestHalt/2)))
 	default:
-		c.perform(c.rules.Hold(q.Cut, id, view, now))
+		c.perform(c.rules.Halt(q.Cut, id, view, now))
 	}
 }
 
-// answerHolds answers holds and releases.
-func (c *coordinator) answerHolds(answers []txn.HoldAnswer) {
+// answerHalts answers halts and releases.
+func (c *coordinator) answerHalts(answers []txn.HaltAnswer) {
 	for _, a := range answers {
-		answer := c.holds[a.Call]
+		answer := c.halts[a.Call]
 		if answer == nil {
 			c.w.Violate("%s: call %d of a cut is answered twice: %v", c.leader.name(), a.Call, a.Err)
 			return
 		}
-		delete(c.holds, a.Call)
+		delete(c.halts, a.Call)
 		answer(a.Err)
 	}
 }
 
-// checkDelay checks that no hold delays the end of a transaction for longer than wire.LongestHold. It is called when the rules
+// checkDelay checks that no halt delays the end of a transaction for longer than wire.LongestHalt. It is called when the rules
 // have not answered the request at once. An open transaction can also wait for a producer id, or for a paused broker.
 func (c *coordinator) checkDelay(q *wire.EndTransaction, id txn.Call) {
 	w, process, arrived := c.w, c.leader.process, c.w.Now()
 	if c.describe(q.ID).State == wire.TransactionOngoing && c.allocatedAt < arrived {
-		w.stats.HeldEnds++
+		w.stats.HaltedEnds++
 	}
 	const timerSlack = 5 * time.Millisecond
-	w.At(wire.LongestHold+timerSlack, process, func() {
+	w.At(wire.LongestHalt+timerSlack, process, func() {
 		if c.calls[id] != nil && max(c.allocatedAt, process.PausedUntil) < arrived && c.describe(q.ID).State == wire.TransactionOngoing {
-			w.Violate("%s: %+v has waited for more than %s", c.leader.name(), q, wire.LongestHold)
+			w.Violate("%s: %+v has waited for more than %s", c.leader.name(), q, wire.LongestHalt)
 		}
 	})
 }
