@@ -199,7 +199,7 @@ func (a *alteration) find(res wire.ConfigResource) (resource, error) {
 			unknown: settings.UnknownTopicKey,
 			validate: func(next []Setting, changed func(string) bool) error {
 				return cmp.Or(t.checkCopiedSettings(next), a.img.checkOwnedSettings(t, next), validateCompactionLags(next, src, changed),
-					a.img.validateTiering(t.name, t.configs, next, src), a.img.validateSchemaSettings(t.configs, next))
+					a.img.validateTiering(t.name, t.configs, next, src), a.img.validateGainedSettings(t.configs, next))
 			},
 		}, nil
 	case wire.ConfigGroup:

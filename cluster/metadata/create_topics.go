@@ -280,7 +280,7 @@ func (img *Image) newTopicConfigs(given []wire.ConfigValue) ([]Setting, error) {
 			return nil, wire.Errorf(wire.InvalidConfig, "configuration %s is listed more than once", configs[i].Key)
 		}
 	}
-	return configs, img.validateSchemaSettings(nil, configs)
+	return configs, img.validateGainedSettings(nil, configs)
 }
 
 // ValidateTopicName checks a topic name by Kafka's rules.

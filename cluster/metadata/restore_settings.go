@@ -3,17 +3,13 @@ package metadata
 import (
 	"slices"
 
-	"github.com/troupe-mq/troupe/cluster/mirror"
 	"github.com/troupe-mq/troupe/cluster/settings"
 	"github.com/troupe-mq/troupe/wire"
 )
 
 // restoredKeys decide which records a topic accepts and keeps. A restored topic keeps their values, also if it has
 // inherited them, and the brokers have other defaults now. Unlike a mirror, a restore includes the keys about replicas and disks.
-var restoredKeys = slices.Concat(mirror.CopiedKeys(), []string{
-	settings.KeyDurability, settings.KeyMinISR, "unclean.leader.election.enable",
-	settings.KeyLocalAge, settings.KeyLocalBytes, settings.KeyCopyLagAge, settings.KeyCopyLagBytes,
-})
+var restoredKeys = settings.TopicKeysThatTravel(settings.WithRecords, settings.InRestores)
 
 // defaultsIn returns the values of restoredKeys for a topic without settings. It has the built-in values only on request.
 func defaultsIn(src sources, builtIn bool) (defaults []Setting) {
@@ -46,7 +42,7 @@ func (img *Image) restoredSettings(saved *SavedTopic, override []Setting, src so
 			return !slices.Contains(restoredKeys, s.Key) || topicValue(s.Key, nil, src).text() == s.Value || img.leftToDefault(saved, s)
 		})
 	}
-	configs = slices.DeleteFunc(configs, func(s Setting) bool { return img.allowsSchemaSetting(s) != nil })
+	configs = slices.DeleteFunc(configs, func(s Setting) bool { return img.allowsSetting(s) != nil })
 	if isOn(configs, settings.KeyTiered) && (compacts(configs, src.of(Defaults{Kept: kept})) || img.allowsTiering(saved.Name, src) != nil) {
 		return changedSettings(configs, nil, []string{settings.KeyTiered}), kept, true
 	}

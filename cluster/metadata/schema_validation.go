@@ -9,50 +9,34 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// validationKeys turn schema validation on. strategyKeys has their subject name strategies, in the same order.
-var (
-	validationKeys = []string{settings.KeyValidateKeys, settings.KeyValidateValues}
-	strategyKeys   = []string{settings.KeyKeySubjects, settings.KeyValueSubjects}
-)
+// validationKeys turn schema validation on.
+var validationKeys = settings.TopicKeysThatTravel(settings.IfEnforced)
 
-// allowsSchemaSetting returns why a topic cannot get a setting of schema validation. It returns nil for all other settings.
-func (img *Image) allowsSchemaSetting(s Setting) error {
-	switch {
-	case !settings.IsSchemaKey(s.Key):
-		return nil
-	case img.metadataVersion() < versionSchemas:
-		return wire.Errorf(wire.InvalidConfig, "%s cannot be set yet: upgrade every broker, then run \"troupe cluster finish-upgrade\"", s.Key)
-	case s.Value == "true" && len(img.schemas.Servers) == 0: // unlike Registry.Enabled, this does not change during a restore
-		return wire.Errorf(wire.InvalidConfig, "%s=true needs the built-in schema registry: start a broker with schema.registry.listen", s.Key)
-	}
-	return nil
+// strategyKeys has the key of the subject name strategy for each of validationKeys.
+var strategyKeys = map[string]string{
+	settings.KeyValidateKeys:   settings.KeyKeySubjects,
+	settings.KeyValidateValues: settings.KeyValueSubjects,
 }
 
-// validateSchemaSettings checks the settings that a topic gains. So a topic can still be changed after the registry was turned off.
-func (img *Image) validateSchemaSettings(before, next []Setting) error {
-	for _, s := range next {
-		if err := img.allowsSchemaSetting(s); err != nil && !slices.Contains(before, s) {
-			return err
-		}
-	}
-	return nil
+func turnsValidationOn(s Setting) bool {
+	return s.Value == "true" && slices.Contains(validationKeys, s.Key)
 }
 
 // losesValidation reports whether a restore has to omit the schema validation of a topic.
 func (img *Image) losesValidation(saved *SavedTopic, override []Setting) bool {
 	wanted := changedSettings(changedSettings(nil, saved.Configs, nil), override, nil)
-	return slices.ContainsFunc(wanted, func(s Setting) bool { return s.Value == "true" && img.allowsSchemaSetting(s) != nil })
+	return slices.ContainsFunc(wanted, func(s Setting) bool { return turnsValidationOn(s) && img.allowsSetting(s) != nil })
 }
 
 // FollowValidation adds the schema validation of a surveyed topic to its SourceTopic, and returns a note for each setting that it omits.
 // The sender of a SyncMirror decides this, because an older controller does not know the keys.
 func (img *Image) FollowValidation(s *SourceTopic, surveyed *mirror.SourceTopic) (notes []string) {
 	local := img.topicByName(s.Name)
-	for i, key := range validationKeys {
+	for _, key := range validationKeys {
 		on, _ := settings.ParseBool(surveyed.Settings[key])
-		err := img.allowsSchemaSetting(Setting{key, "true"})
-		if strategy := surveyed.Settings[strategyKeys[i]]; err == nil && strategy != "" {
-			err = settings.ValidateTopicConfig(strategyKeys[i], strategy)
+		err := img.allowsSetting(Setting{key, "true"})
+		if strategy := surveyed.Settings[strategyKeys[key]]; err == nil && strategy != "" {
+			err = settings.ValidateTopicConfig(strategyKeys[key], strategy)
 		}
 		if on && err != nil {
 			on, notes = false, append(notes, fmt.Sprintf("topic %s does not get %s: %.400s", s.Name, key, wire.Sentence(err)))

@@ -232,6 +232,27 @@ func (c *TopicConfig) setTimeLimit(key string, millis int64) {
 	}
 }
 
+// allowsSetting returns why a topic cannot get a valid setting now, or nil.
+func (img *Image) allowsSetting(s Setting) error {
+	switch key, known := settings.LookupTopicKey(s.Key); {
+	case known && img.metadataVersion() < key.Since:
+		return wire.Errorf(wire.InvalidConfig, "%s cannot be set yet: upgrade every broker, then run \"troupe cluster finish-upgrade\"", s.Key)
+	case turnsValidationOn(s) && len(img.schemas.Servers) == 0: // unlike Registry.Enabled, this does not change during a restore
+		return wire.Errorf(wire.InvalidConfig, "%s=true needs the built-in schema registry: start a broker with schema.registry.listen", s.Key)
+	}
+	return nil
+}
+
+// validateGainedSettings checks the settings that a topic gains. So a topic can still be changed after the registry was turned off.
+func (img *Image) validateGainedSettings(before, next []Setting) error {
+	for _, s := range next {
+		if err := img.allowsSetting(s); err != nil && !slices.Contains(before, s) {
+			return err
+		}
+	}
+	return nil
+}
+
 // validateCompactionLags refuses a minimum compaction lag above the maximum. It does so only if one of these two keys changes.
 // Earlier versions of Troupe accepted such settings, and a topic that has them must still accept changes of other keys.
 func validateCompactionLags(own []Setting, src sources, changed func(key string) bool) error {

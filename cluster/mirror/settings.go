@@ -2,20 +2,14 @@ package mirror
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/troupe-mq/troupe/cluster/settings"
 )
 
-// copiedKeys are the settings that decide which records a topic accepts and keeps. Those about replicas and disks belong
-// to each cluster.
-var copiedKeys = []string{
-	"cleanup.policy", "compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
-	"delete.retention.ms", "errors.deadletterqueue.group.enable", "max.compaction.lag.ms", "max.decompressed.message.bytes",
-	"max.message.bytes", "message.decompression.check.enable", keyTimestampAfter, keyTimestampBefore, "message.timestamp.type",
-	"min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms",
-}
+var copiedKeys = settings.TopicKeysThatTravel(settings.WithRecords)
 
 const (
 	keyTimestampAfter  = "message.timestamp.after.max.ms"
@@ -29,13 +23,8 @@ const (
 // CopiedKeys returns the settings of topics that a mirror copies, sorted. The caller must not change the result.
 func CopiedKeys() []string { return copiedKeys }
 
-// schemaKeys decide about schema validation, which a mirror copies only if this cluster can enforce it.
-var schemaKeys = []string{
-	"confluent.key.schema.validation", "confluent.key.subject.name.strategy",
-	"confluent.value.schema.validation", "confluent.value.subject.name.strategy",
-}
-
-var sourceKeys = slices.Concat(copiedKeys, schemaKeys, []string{keyTimestampDifference, keyFormat})
+var sourceKeys = append(settings.TopicKeysThatTravel(settings.WithRecords, settings.IfEnforced, settings.OnlyChecked),
+	keyTimestampDifference, keyFormat)
 
 // SourceKeys returns the settings of topics that a survey reads. The caller must not change the result.
 func SourceKeys() []string { return sourceKeys }

@@ -5,6 +5,7 @@
 //
 //	key.go             a Key, and the validation of its values; begin here
 //	topic_keys.go      the keys of topics
+//	travel.go          what mirrors and restores do with the keys of topics
 //	broker_keys.go     the keys of brokers; broker_*_keys.go: more of them, by subject
 //	group_keys.go      the keys of groups; group_share_keys.go: those of share groups
 //	tier_keys.go       the keys of tiered storage, for topics and for brokers

@@ -28,6 +28,10 @@ type Key struct {
 	// Synonyms are broker keys, in the order of precedence. A topic key takes its default from them, and a broker key takes its
 	// value from them. The first synonym of a broker key is the key itself.
 	Synonyms []Synonym
+	// Travels says what mirrors and restores do with a topic key. Each topic key with an effect needs it.
+	Travels Travel
+	// Since is the first metadata version in which a topic can have the key; 0 if a topic can have it in every version.
+	Since uint16
 
 	validate func(value string) error // nil: every value of the type is valid
 }

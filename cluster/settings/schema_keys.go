@@ -19,26 +19,25 @@ const (
 // them to Apache Kafka, which refuses them.
 var topicSchemaKeys = []Key{
 	{
-		Name: KeyValidateKeys, Type: wire.TypeBoolean, Unset: true,
+		Name: KeyValidateKeys, Type: wire.TypeBoolean, Unset: true, Travels: IfEnforced, Since: 8,
 		Doc: "Like confluent.value.schema.validation, for keys and the subject TOPIC-key.",
 	},
 	{
-		Name: KeyValidateValues, Type: wire.TypeBoolean, Unset: true,
+		Name: KeyValidateValues, Type: wire.TypeBoolean, Unset: true, Travels: IfEnforced, Since: 8,
 		Doc: "With true, each produced value must be null, or have the id of a schema of the subject TOPIC-value. " +
 			"The broker decompresses every batch for this, but does not compare the data with the schema. It needs the built-in schema registry.",
 	},
 	{
 		Name: KeyKeySubjects, Type: wire.TypeString, Unset: true, validate: validateSubjectStrategy,
+		Travels: OnlyChecked, Since: 8,
 		Doc: "Like confluent.value.subject.name.strategy, for keys.",
 	},
 	{
 		Name: KeyValueSubjects, Type: wire.TypeString, Unset: true, validate: validateSubjectStrategy,
+		Travels: OnlyChecked, Since: 8,
 		Doc: "How schema validation finds the subject of a value. Only io.confluent.kafka.serializers.subject.TopicNameStrategy is supported.",
 	},
 }
-
-// IsSchemaKey reports whether a topic key belongs to schema validation.
-func IsSchemaKey(name string) bool { return hasKey(topicSchemaKeys, name) }
 
 func validateSubjectStrategy(value string) error {
 	if strings.TrimPrefix(value, "io.confluent.kafka.serializers.subject.") != "TopicNameStrategy" {

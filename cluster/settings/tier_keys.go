@@ -44,37 +44,39 @@ const KeyDeleteDelay = "store.delete.delay.ms"
 // topicTierKeys are the topic keys of tiered storage.
 var topicTierKeys = []Key{
 	{
-		Name: KeyTiered, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyTiered, Type: wire.TypeBoolean, Default: "false", Travels: OwnValueInRestores,
+		// It has no Since, because only the value true must wait for a metadata version.
 		Doc: "Whether the topic is tiered: its leaders upload the records to remote.storage.url, and the disks keep only " +
 			"the newest ones. retention.ms and retention.bytes then cover both tiers. A compacted topic cannot be tiered.",
 	},
 	{
-		Name: KeyLocalAge, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalAge),
+		Name: KeyLocalAge, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalAge), Travels: InRestores,
 		Doc: "How long a tiered topic keeps records on disk, in milliseconds; -1 for ever, -2 as long as retention.ms. " +
 			"It removes only records that are uploaded.",
 	},
 	{
-		Name: KeyLocalBytes, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalBytes),
+		Name: KeyLocalBytes, Type: wire.TypeLong, Default: "-2", Synonyms: synonym("log." + KeyLocalBytes), Travels: InRestores,
 		Doc: "How many bytes a partition of a tiered topic keeps on disk; -1 for no limit, -2 as many as retention.bytes. " +
 			"It removes only records that are uploaded.",
 	},
 	{
-		Name: KeyCopyLagAge, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log." + KeyCopyLagAge),
+		Name: KeyCopyLagAge, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log." + KeyCopyLagAge), Travels: InRestores,
 		Doc: "The age at which a segment is uploaded, in milliseconds, unless remote.copy.lag.bytes is reached first; " +
 			"0 for no delay, -1 for the value of local.retention.ms.",
 	},
 	{
 		Name: KeyCopyLagBytes, Type: wire.TypeLong, Default: "-1", Synonyms: synonym("log." + KeyCopyLagBytes),
+		Travels: InRestores,
 		Doc: "How many bytes must follow a segment before it is uploaded, unless remote.copy.lag.ms is reached first; " +
 			"0 for no delay, -1 for the value of local.retention.bytes.",
 	},
 	{
-		Name: KeyCopyDisabled, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyCopyDisabled, Type: wire.TypeBoolean, Default: "false", Travels: OwnValueInRestores,
 		Doc: "Whether the uploads of a tiered topic are stopped. Consumers can still read the uploaded records. " +
 			"The local retention must then equal the total retention, or be -2.",
 	},
 	{
-		Name: KeyDeleteOnDisable, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyDeleteOnDisable, Type: wire.TypeBoolean, Default: "false", Travels: OwnValueInRestores,
 		Doc: "Must be true to turn remote.storage.enable off. That deletes the topic's objects, and so all records that are " +
 			"no longer on disk.",
 	},

@@ -76,33 +76,36 @@ var (
 var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 	{
 		Name: KeyCleanupPolicy, Type: wire.TypeList, Default: "delete", Synonyms: synonym("log.cleanup.policy"),
+		Travels: WithRecords,
 		Doc: "How records are removed: delete removes the oldest segments once retention.ms or retention.bytes is " +
 			"exceeded, compact keeps only the last record of each key. Both can be set together. " +
 			"With an empty list, every record is kept.",
 	},
 	{
-		Name: "retention.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: retentionSynonyms,
+		Name: "retention.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: retentionSynonyms, Travels: WithRecords,
 		Doc: "How long records are kept, in milliseconds; -1 for ever. A segment is deleted when its newest record has this age.",
 	},
 	{
 		Name: "retention.bytes", Type: wire.TypeLong, Default: "-1", Synonyms: synonym("log.retention.bytes"),
-		Doc: "The largest size of a partition, in bytes; -1 for no limit. The oldest segments are deleted first.",
+		Travels: WithRecords,
+		Doc:     "The largest size of a partition, in bytes; -1 for no limit. The oldest segments are deleted first.",
 	},
 	{
 		Name: "segment.bytes", Type: wire.TypeInt, Default: "1073741824", Synonyms: synonym("log.segment.bytes"),
-		Doc: "The size of a segment at which the next one begins, in bytes. Retention deletes whole segments.",
+		Travels: WithRecords,
+		Doc:     "The size of a segment at which the next one begins, in bytes. Retention deletes whole segments.",
 	},
 	{
-		Name: "internal.segment.bytes", Type: wire.TypeInt, Unset: true, validate: atLeast(14),
+		Name: "internal.segment.bytes", Type: wire.TypeInt, Unset: true, validate: atLeast(14), Travels: OwnValueInRestores,
 		Doc: "Overrides segment.bytes, without its lower limit. For tests.",
 	},
 	{
-		Name: "segment.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: rollSynonyms,
+		Name: "segment.ms", Type: wire.TypeLong, Default: "604800000", Synonyms: rollSynonyms, Travels: WithRecords,
 		Doc: "The age of a segment at which the next one begins, in milliseconds, even if the segment is not full. " +
 			"Retention can then delete the finished segment.",
 	},
 	{
-		Name: "segment.jitter.ms", Type: wire.TypeLong, Default: "0", Synonyms: jitterSynonyms,
+		Name: "segment.jitter.ms", Type: wire.TypeLong, Default: "0", Synonyms: jitterSynonyms, Travels: OwnValueInRestores,
 		Doc: "The largest random time by which segment.ms is shortened, in milliseconds, so that partitions do not all begin new segments at the same time.",
 	},
 	{
@@ -110,34 +113,37 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 	},
 	{
 		Name: "index.interval.bytes", Type: wire.TypeInt, Default: "4096", Synonyms: synonym("log.index.interval.bytes"),
-		Doc: "The number of bytes of records between two entries of the offset index.",
+		Travels: OwnValueInRestores,
+		Doc:     "The number of bytes of records between two entries of the offset index.",
 	},
 	{
 		Name: "max.message.bytes", Type: wire.TypeInt, Default: "1048588", Synonyms: synonym("message.max.bytes"),
+		Travels: WithRecords,
 		Doc: "The largest record batch that a producer can send, in bytes. For a compressed batch, the compressed size counts. " +
 			"Even with a higher value, the limit is 60 MiB.",
 	},
 	{
 		Name: "max.decompressed.message.bytes", Type: wire.TypeInt, Default: "2147483639", Synonyms: synonym("max.decompressed.message.bytes"),
+		Travels: WithRecords,
 		// Kafka: decompresses every batch. Troupe decompresses a produced batch only in the cases that Doc names.
 		Doc: "The largest size of a compressed record batch after decompression, in bytes. It applies only if the " +
 			"broker decompresses the batch, because the topic is compacted, validates schemas, has message.decompression.check.enable, " +
 			"or its compression.type requires another compression. Even with a higher value, the limit is 64 MiB.",
 	},
 	{
-		Name: KeyCheckCompressed, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyCheckCompressed, Type: wire.TypeBoolean, Default: "false", Travels: WithRecords,
 		// Kafka: has no such key. Its topics behave as with the value true.
 		Doc: "Whether the broker decompresses every produced batch and validates its records, as Kafka does. " +
 			"This costs CPU time. With false, a faulty producer can store a compressed batch that consumers cannot read.",
 	},
 	{
-		Name: KeyMinISR, Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym(KeyMinISR),
+		Name: KeyMinISR, Type: wire.TypeInt, Default: "1", ClusterOnly: true, Synonyms: synonym(KeyMinISR), Travels: InRestores,
 		Doc: "How many replicas must be in sync for acks=all to be accepted. " +
 			"If a partition has fewer replicas, all of them must be in sync. The default is 2 for a topic that has or had " +
 			"three replicas or more.",
 	},
 	{
-		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", ClusterOnly: true,
+		Name: "unclean.leader.election.enable", Type: wire.TypeBoolean, Default: "false", ClusterOnly: true, Travels: InRestores,
 		Synonyms: synonym("unclean.leader.election.enable"),
 		Doc: "Whether a replica that may lack committed records can become leader when no other replica can. " +
 			"With true, committed records can be lost. " +
@@ -145,36 +151,44 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 	},
 	{
 		Name: KeyDurability, Type: wire.TypeString, Default: "fsync", Synonyms: synonym("log.durability"), validate: validateDurability,
+		Travels: InRestores,
 		// Kafka: has no such key. Its topics behave as with durability=replicated.
 		Doc: "When a record is durable. fsync: once it is on the disk of every in-sync replica. " +
 			"replicated: once every in-sync replica has it in memory. The value cannot change after the topic is created.",
 	},
 	{
 		Name: "compression.type", Type: wire.TypeString, Default: "producer", Synonyms: synonym("compression.type"),
-		Doc: "The compression of stored record batches. With the value producer, they are stored as the producer sent them.",
+		Travels: WithRecords,
+		Doc:     "The compression of stored record batches. With the value producer, they are stored as the producer sent them.",
 	},
 	{
 		Name: "compression.gzip.level", Type: wire.TypeInt, Default: "-1", Synonyms: synonym("compression.gzip.level"),
-		Doc: "The compression level of gzip, 1 to 9, if compression.type is gzip; -1 for gzip's default.",
+		Travels: WithRecords,
+		Doc:     "The compression level of gzip, 1 to 9, if compression.type is gzip; -1 for gzip's default.",
 	},
 	{
 		Name: "compression.lz4.level", Type: wire.TypeInt, Default: "9", Synonyms: synonym("compression.lz4.level"),
-		Doc: "The compression level of lz4, 1 to 17, if compression.type is lz4.",
+		Travels: WithRecords,
+		Doc:     "The compression level of lz4, 1 to 17, if compression.type is lz4.",
 	},
 	{
 		Name: "compression.zstd.level", Type: wire.TypeInt, Default: "3", Synonyms: synonym("compression.zstd.level"),
-		Doc: "The compression level of zstd, -131072 to 22, if compression.type is zstd.",
+		Travels: WithRecords,
+		Doc:     "The compression level of zstd, -131072 to 22, if compression.type is zstd.",
 	},
 	{
 		Name: "message.timestamp.type", Type: wire.TypeString, Default: "CreateTime", Synonyms: synonym("log.message.timestamp.type"),
-		Doc: "Where the timestamps of records come from: CreateTime keeps those of the producer, LogAppendTime takes the broker's clock.",
+		Travels: WithRecords,
+		Doc:     "Where the timestamps of records come from: CreateTime keeps those of the producer, LogAppendTime takes the broker's clock.",
 	},
 	{
 		Name: "message.timestamp.before.max.ms", Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.message.timestamp.before.max.ms"),
-		Doc: "How far a record's timestamp may be behind the broker's clock, in milliseconds. Ignored with LogAppendTime.",
+		Travels: WithRecords,
+		Doc:     "How far a record's timestamp may be behind the broker's clock, in milliseconds. Ignored with LogAppendTime.",
 	},
 	{
 		Name: "message.timestamp.after.max.ms", Type: wire.TypeLong, Default: "3600000", Synonyms: synonym("log.message.timestamp.after.max.ms"),
+		Travels: WithRecords,
 		Doc: "How far a record's timestamp may be ahead of the broker's clock, in milliseconds. If the timestamp of " +
 			"a record is one hour ahead, the record's segment is deleted one hour later. Ignored with LogAppendTime.",
 	},
@@ -192,35 +206,41 @@ var topicKeys = sortedByName(withKafkaKeys(scopeTopic, slices.Concat([]Key{
 	},
 	{
 		Name: "delete.retention.ms", Type: wire.TypeLong, Default: "86400000", Synonyms: synonym("log.cleaner.delete.retention.ms"),
+		Travels: WithRecords,
 		Doc: "How long the tombstone of a deleted key is kept after the first compaction that has found it, " +
 			"in milliseconds. Consumers must read it within that time.",
 	},
 	{
 		Name: KeyMinCompactionLag, Type: wire.TypeLong, Default: "0", Synonyms: synonym("log.cleaner.min.compaction.lag.ms"),
-		Doc: "The age that a record must have before compaction can remove it, in milliseconds.",
+		Travels: WithRecords,
+		Doc:     "The age that a record must have before compaction can remove it, in milliseconds.",
 	},
 	{
 		Name: KeyMaxCompactionLag, Type: wire.TypeLong, Default: maxLong, Synonyms: synonym("log.cleaner.max.compaction.lag.ms"),
+		Travels: WithRecords,
 		Doc: "The age at which a record becomes due for compaction, in milliseconds, " +
 			"even if min.cleanable.dirty.ratio is not reached. " +
 			"A new segment begins at that age at the latest, because compaction skips the newest segment.",
 	},
 	{
 		Name: "min.cleanable.dirty.ratio", Type: wire.TypeDouble, Default: "0.5", Synonyms: synonym("log.cleaner.min.cleanable.ratio"),
-		Doc: "How much of a log must be new since its last compaction before the log is compacted again, as a fraction between 0 and 1.",
+		Travels: WithRecords,
+		Doc:     "How much of a log must be new since its last compaction before the log is compacted again, as a fraction between 0 and 1.",
 	},
 	{
-		Name: KeyDeadLetters, Type: wire.TypeBoolean, Default: "false",
+		Name: KeyDeadLetters, Type: wire.TypeBoolean, Default: "false", Travels: WithRecords,
 		Doc: "Whether share groups can copy the records that they could not process to this topic. See errors.deadletterqueue.topic.name.",
 	},
 	{
 		Name: KeyLeaderReplicas, Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
+		Travels: OwnValueInRestores,
 		Doc: "The leaders to which leader.replication.throttled.rate applies: * or a list of partition:broker. " +
 			"For replicas that reassignments are adding, the rate applies even without this list.",
 	},
 	{
 		Name: KeyFollowerReplicas, Type: wire.TypeList, Default: "", validate: validateThrottledReplicas,
-		Doc: "The followers to which follower.replication.throttled.rate applies: * or a list of partition:broker.",
+		Travels: OwnValueInRestores,
+		Doc:     "The followers to which follower.replication.throttled.rate applies: * or a list of partition:broker.",
 	},
 }, topicTierKeys, topicSchemaKeys)))
 

@@ -67,7 +67,7 @@ var mayImport = map[string][]string{
 	"storage/remote":                  {"wire", "wire/record", "storage/chunks", "storage/objects", "cluster/tier"},
 	"storage/chunks":                  {"wire"},
 	"cluster/backup":                  {"wire"},
-	"cluster/mirror":                  {"wire", "wire/record"},
+	"cluster/mirror":                  {"wire", "wire/record", "cluster/settings"},
 	"cluster/source":                  {"wire", "cluster/mirror"},
 	"cluster/catalog":                 {"wire", "wire/schema/definition"},
 	"cluster/twin":                    {},
