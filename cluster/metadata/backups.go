@@ -11,12 +11,6 @@ import (
 // The image says which backup is to be made, and how the last ones have ended. The controller's broker makes the backup. If the
 // controller changes, the next one begins the backup again.
 
-// versionBackups is the first metadata version with backups and restores.
-const versionBackups = 7
-
-// versionBackupPlace is the first metadata version with Backups.Place, and with the mirrored topics of the last backup.
-const versionBackupPlace = 8
-
 // Backups is the state of the backups of a cluster.
 type Backups struct {
 	Order   BackupOrder // of the newest backup that was begun

@@ -7,10 +7,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// versionBatchLimit is the first metadata version in which the log can have a max.message.bytes or message.max.bytes above
-// wire.LargestBatchBytes. Older brokers would apply such a value, and append batches that they cannot replicate.
-const versionBatchLimit = 7
-
 // ExceedsLargestBatch reports whether a setting of a topic or broker allows larger batches than brokers accept.
 func ExceedsLargestBatch(key, value string) bool {
 	if key != "max.message.bytes" && key != "message.max.bytes" {

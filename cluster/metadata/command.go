@@ -54,41 +54,6 @@ type Decision struct {
 	Reply any
 }
 
-// MetadataVersion is the feature whose level says which records the log can have.
-const MetadataVersion = "metadata.version"
-
-// LatestMetadataVersion is the level of metadata.version in a new cluster.
-const LatestMetadataVersion = 9
-
-// versionReports is the first metadata version in which brokers report the log end offsets of their replicas for an unclean election.
-// In earlier versions, an unclean election takes the first usable replica.
-const versionReports = 2
-
-// versionTransactions is the first metadata version with transactions. Older brokers would give consumers the records of an
-// aborted transaction as if they were committed.
-const versionTransactions = 3
-
-// versionSecurity is the first metadata version with ACLs, quotas and credentials. Older brokers cannot read records that
-// contain them.
-const versionSecurity = 4
-
-// versionShares is the first metadata version with share groups. Older brokers do not know the messages between the leaders of
-// partitions and the coordinators of __share_group_state.
-const versionShares = 5
-
-// versionDeadLetters is the first metadata version with dead letter topics. Such a topic gets copies of the records that a
-// share group could not process. Older brokers make no such copies.
-const versionDeadLetters = 6
-
-// versionShortReplicas is the first metadata version in which the last known ELR can have all replicas, and in which the
-// ELR waits for reports. Older controllers would elect any replica of such a partition. Brokers that support this version also list
-// their starts in their log directories.
-const versionShortReplicas = 7
-
-// versionBalance is the first metadata version with the planner's moves, pins and gone brokers, and with the keys balance.*.
-// Brokers that support this version also report their sizes.
-const versionBalance = 7
-
 // refused returns a decision that changes nothing, with err as the reply.
 func refused(err error) Decision { return Decision{Reply: err} }
 
@@ -100,7 +65,3 @@ func parseBrokerID(name string) (wire.BrokerID, bool) {
 	id, err := strconv.ParseInt(name, 10, 32)
 	return wire.BrokerID(id), err == nil && id >= 0 && strconv.FormatInt(id, 10) == name
 }
-
-// versionDiskHistory is the first metadata version in which a registration has a DiskHistory. An older controller would drop
-// the history, and elect a replica on an older copy of its disk.
-const versionDiskHistory = 8

@@ -42,10 +42,6 @@ func (img *Image) validateACL(acl *wire.ACL) error {
 	)
 }
 
-// versionHostRanges is the first metadata version in which the host of an ACL can be a range of addresses. An older broker would
-// ignore such an ACL, and so let in the clients that the ACL denies.
-const versionHostRanges = 7
-
 func (img *Image) checkHostRange(host string) error {
 	if strings.Contains(host, "/") && img.metadataVersion() < versionHostRanges {
 		return wire.Errorf(wire.UnsupportedVersion,

@@ -177,7 +177,7 @@ func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assign
 }
 
 // withOwnMinISR adds min.insync.replicas=2 to the settings of a topic, unless they or those of the cluster have the key. The
-// setting stands in for MinISRTwo before versionTopicDefaults.
+// setting stands in for MinISRTwo before VersionTopicDefaults.
 func (img *Image) withOwnMinISR(configs []Setting) []Setting {
 	if setsMinISR(configs, img.clusterConfigs) {
 		return configs

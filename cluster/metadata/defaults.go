@@ -9,11 +9,7 @@ import (
 // are its defaults instead of its settings: DescribeConfigs reports them as defaults, and the removal of a setting brings them back.
 // See cluster/decisions/0006-two-in-sync-by-default.md.
 
-// versionTopicDefaults is the first metadata version in which a topic has Defaults. Older brokers would not apply them, so in
-// earlier versions a topic gets the values as its own settings.
-const versionTopicDefaults = 9
-
-func (img *Image) hasTopicDefaults() bool { return img.metadataVersion() >= versionTopicDefaults }
+func (img *Image) hasTopicDefaults() bool { return img.metadataVersion() >= VersionTopicDefaults }
 
 // Defaults are the values of one topic for the keys that it does not set.
 type Defaults struct {
@@ -33,7 +29,7 @@ func (d *Defaults) fields(f *codec) {
 	number(f, &d.MinISR)
 }
 
-// asSettings returns the settings that stand in for the defaults of a new topic before versionTopicDefaults, with its own settings.
+// asSettings returns the settings that stand in for the defaults of a new topic before VersionTopicDefaults, with its own settings.
 func (img *Image) asSettings(d Defaults, own []Setting) []Setting {
 	configs := changedSettings(d.Kept, own, nil)
 	if d.MinISR == MinISROne {

@@ -2,10 +2,6 @@ package metadata
 
 import "github.com/troupe-mq/troupe/cluster/settings"
 
-// versionDirMoves is the first metadata version in which brokers move logs between their directories, and cordon directories.
-// An older broker would not find a log in the middle of a move, and would create an empty one.
-const versionDirMoves = 7
-
 // SupportsDirMoves returns whether brokers may move logs between their directories, and cordon directories.
 func (img *Image) SupportsDirMoves() bool { return img.metadataVersion() >= versionDirMoves }
 

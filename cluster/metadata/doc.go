@@ -34,6 +34,7 @@
 //	image.go, topic.go            the image, and how a million partitions fit into memory
 //	records.go, apply.go          the records, and how they change the image
 //	command.go                    commands; each command is in the file with its name, such as create_topics.go
+//	versions.go                   the metadata versions, and the features that wait for each
 //	elect.go, availability.go     elections, the ISR, and the ELR (eligible leader replicas, KIP-966)
 //	placement.go, reassign.go     the brokers of new partitions; moves to other brokers
 //	balancer.go, moves.go         the planner of package balance in the controller; its moves in the image

@@ -6,9 +6,6 @@ import "github.com/troupe-mq/troupe/wire"
 // the old version reads, so every broker can still return to the old version. Then an operator finishes the upgrade. This
 // raises the metadata version, and from then on the brokers may write newer records.
 
-// registeredMetadataVersion is the metadata version that a broker supports if its registration does not contain one.
-const registeredMetadataVersion = 2
-
 // FinishUpgrade raises the metadata version to the highest that every registered broker supports. The reply is a
 // wire.UpgradeProgress.
 type FinishUpgrade struct {
@@ -33,7 +30,7 @@ func (c FinishUpgrade) Decide(img *Image, _ Env) Decision {
 		return Decision{Reply: progress}
 	}
 	records := []Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: common}}
-	if level < versionTopicDefaults && common >= versionTopicDefaults {
+	if level < VersionTopicDefaults && common >= VersionTopicDefaults {
 		records = append(records, img.firstMinISRDefaults()...)
 	}
 	return Decision{Records: records, Reply: progress}
@@ -45,4 +42,15 @@ func (r *Registration) metadataVersion() uint16 {
 		return registeredMetadataVersion
 	}
 	return r.MetadataVersion
+}
+
+// AllowsJournals reports whether no broker can go back to a version that lacks the journal.
+func (img *Image) AllowsJournals() bool { return img.metadataVersion() >= versionJournals }
+
+// SupportsLargePatterns reports whether every broker can match the large topic patterns that package group accepts.
+func (img *Image) SupportsLargePatterns() bool { return img.metadataVersion() >= versionLargePatterns }
+
+// AllowsCheckpointChanges reports whether no broker can go back to a version that ignores the changes of checkpoints.
+func (img *Image) AllowsCheckpointChanges() bool {
+	return img.metadataVersion() >= versionCheckpointChanges
 }

@@ -80,7 +80,7 @@ func (t *topic) allAfter(changes []PartitionChange, holds func(p *partition) boo
 func hasReplicasForTwo(p *partition) bool { return p.settled() >= replicasForTwo }
 
 // risesWith reports whether the default of the topic becomes 2 with these changes of its partitions. A topic from before
-// versionTopicDefaults can have three replicas and the default 1. So only another number of replicas raises that default.
+// VersionTopicDefaults can have three replicas and the default 1. So only another number of replicas raises that default.
 func (t *topic) risesWith(changes []PartitionChange) bool {
 	resizes := func(c PartitionChange) bool {
 		before, _ := t.partition(c.Partition)

@@ -56,7 +56,7 @@ func (c *cluster) restoreFrom(old *cluster) wire.TopicID {
 }
 
 func (c *cluster) beforeTopicDefaults() *cluster {
-	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: versionTopicDefaults - 1}})
+	c.write([]Record{&FeatureLevelChanged{Feature: MetadataVersion, Level: VersionTopicDefaults - 1}})
 	return c
 }
 

@@ -15,13 +15,6 @@ import (
 //	mirrors_sync.go      of the steward, for topics; mirrors_access.go, for ACLs and quotas
 //	mirrors_progress.go  of the steward and the leaders, about the records
 
-// versionMirrors is the first metadata version with mirrors.
-const versionMirrors = 7
-
-// versionInheritedOffsets is the first metadata version in which a mirrored topic notes when it was taken over or promoted by
-// force, and which of its records were replaced.
-const versionInheritedOffsets = 8
-
 // Mirrors returns the mirrors, sorted by name. The caller must not change them.
 func (img *Image) Mirrors() []*mirror.Mirror { return img.mirrors }
 

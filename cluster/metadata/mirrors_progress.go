@@ -7,9 +7,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// versionComparisons is the first metadata version with Unverified, Inherited and CopiedBelow in a mirror.Partition.
-const versionComparisons = 8
-
 // StoresUnverified reports whether an Interruption may have unverified offsets. An older controller would take it for a restart.
 func (img *Image) StoresUnverified() bool { return img.metadataVersion() >= versionComparisons }
 

@@ -13,9 +13,6 @@ import (
 //
 // Only a change of the metadata ends a hold. So all brokers agree on it, and a later change of the setting does not revive it.
 
-// versionRestores is the first metadata version with holds, and with uploads during a restore.
-const versionRestores = 8
-
 // hold is the hold on the topics of one restore.
 type hold struct {
 	first, end TopicNumber

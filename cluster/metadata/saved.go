@@ -38,9 +38,6 @@ type SavedTopic struct {
 	TwoInSync bool                 // the default of min.insync.replicas is 2, or is pending
 }
 
-// versionReplacements is the first metadata version in which backups and restores keep SavedTopic.Replaced.
-const versionReplacements = 8
-
 // inheritedKeys are those of restoredKeys that every release saves with each topic. Their values override Saved.Defaults.
 var inheritedKeys = []string{settings.KeyCleanupPolicy, settings.KeyDurability, "retention.bytes", "retention.ms"}
 

@@ -8,13 +8,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// versionSchemas is the first metadata version with the built-in schema registry.
-const versionSchemas = 8
-
-// versionSchemaSettings is the first metadata version in which the registry takes validateNewSchemas, and removes single settings. An older
-// broker would ignore both.
-const versionSchemaSettings = 9
-
 // AllowsSchemaSettings reports whether all brokers know the newer fields of wire.ChangeSchemas.
 func (img *Image) AllowsSchemaSettings() bool { return img.metadataVersion() >= versionSchemaSettings }
 

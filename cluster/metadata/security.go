@@ -44,9 +44,5 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// versionListenerStores is the first metadata version in which the stores of a listener can change at run time. An older broker
-// would ignore the change, and so might trust an authority that an operator has removed.
-const versionListenerStores = 7
-
 // StoresMayChange reports whether brokers may change the stores of their listeners to other ones.
 func (img *Image) StoresMayChange() bool { return img.metadataVersion() >= versionListenerStores }

@@ -19,9 +19,6 @@ import (
 // The rule relies on time, because a lookup would prove nothing. Each client may use another cache, and a pod finds its own
 // name in /etc/hosts.
 
-// versionStaleNames is the first metadata version with the record BrokerLocated, which older brokers cannot read.
-const versionStaleNames = 9
-
 // staleNameTime is how long a name counts as stale. CoreDNS in Kubernetes and the JVM each keep an answer for 30 s by
 // default. The rest is for Kubernetes to publish the new address.
 const staleNameTime = 35 * time.Second

@@ -8,9 +8,6 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// versionClaims is the first metadata version in which a cluster claims its stores.
-const versionClaims = 8
-
 // DeleteDelay returns how long deletions in the stores of tiers and backups wait.
 func (l *Local) DeleteDelay() time.Duration {
 	return min(durationOrMax(l.Number(settings.KeyDeleteDelay)), longestWait)

@@ -29,9 +29,6 @@ func (l *Local) Unlinked() (ids []wire.BrokerID) {
 	return ids
 }
 
-// versionRelay is the metadata version from which every broker understands wire.Relay.
-const versionRelay = 8
-
 // NeedsRelay reports whether this broker can reach an unfenced broker only through the controller.
 func (l *Local) NeedsRelay(id wire.BrokerID) bool {
 	third := l.controller != wire.NoBroker && l.controller != l.Self && l.controller != id

@@ -42,6 +42,11 @@ import (
 // MetadataVersion is the newest metadata version that a broker of this version supports.
 const MetadataVersion = int(metadata.LatestMetadataVersion)
 
+// HasTopicDefaults reports whether topics with three replicas have 2 as their default of min.insync.replicas in a metadata version.
+func HasTopicDefaults(metadataVersion int) bool {
+	return metadataVersion >= metadata.VersionTopicDefaults
+}
+
 // Options are the parts of a broker's environment that the command troupe or a test may choose. The zero value of each field selects
 // the default in its comment.
 type Options struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/troupe-mq/troupe/cmd/node"
 	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/amount"
 	"github.com/troupe-mq/troupe/wire/client"
@@ -191,11 +192,7 @@ func (f *configChange) describe(settings []settingJSON, changes []client.ConfigC
 	return lines, nil
 }
 
-const (
-	keyMinISR = "min.insync.replicas"
-	// versionTwoInSync is the first metadata version in which topics with three replicas have 2 as their default of keyMinISR.
-	versionTwoInSync = 9
-)
+const keyMinISR = "min.insync.replicas"
 
 // overridesTwoInSync reports whether a change sets or removes the value for all brokers that overrides the topics' default of 2.
 func (f *configChange) overridesTwoInSync(ctx context.Context, c *client.Client, changes []client.ConfigChange) bool {
@@ -204,7 +201,8 @@ func (f *configChange) overridesTwoInSync(ctx context.Context, c *client.Client,
 		return false
 	}
 	progress, err := upgradeProgress(ctx, c)
-	return err != nil || progress.From >= versionTwoInSync // a user who may not see the version most likely has no unfinished upgrade
+	// A user who may not see the version most likely has no unfinished upgrade.
+	return err != nil || node.HasTopicDefaults(progress.From)
 }
 
 // describeTwoInSync returns what a change for all brokers does to the topics whose default of min.insync.replicas is 2, or "" if
