@@ -107,6 +107,43 @@ func TestReplacementWithReverseTakesOverTopicAfterItsDrill(t *testing.T) {
 	expectAfterReplacement(wire.MirrorPromoted)
 }
 
+// The steps are those of the example "The way back" in cluster/mirror/DESIGN.md.
+func TestStatesOnWayBack(t *testing.T) {
+	reverse := createOld()
+	reverse.Config.Reverse = true
+	source := SourceTopic{Name: "t", ID: wire.TopicID{'t'}, Partitions: []SourcePartition{{LeaderEpoch: 3}}}
+
+	b := mirroring{clusterWithStore(t)}
+	b.expect(createOld(), "")
+	b.expect(b.sync(source), "")
+	b.equal("epoch of B in step 1", b.epoch("t", 0), wire.LeaderEpoch(1003))
+	mark := b.mark(false)
+	mark.Reached[0].End = 100
+	b.expect(mark, "")
+	b.expect(action(wire.MirrorForce), "")
+	b.expect(action(wire.MirrorDelete), "")
+	b.env.Now = b.env.Now.Add(20 * time.Minute)
+	b.expect(reverse, "")
+	b.expect(b.sync(source), "")
+	b.equal("state of B in step 3", b.state("t").Partitions[0], mirror.Partition{
+		RestartEpoch: 1003, Began: b.env.Now, OwnBelow: 2004, CopiedBelow: 2003, Inherited: mark.Reached[0].Mark,
+	})
+	b.expect(action(wire.MirrorForce), "")
+	b.equal("epoch of B in step 5", b.epoch("t", 0), wire.LeaderEpoch(3004))
+
+	a := mirroring{clusterWithStore(t)}
+	source.ID = a.mustCreate("t", 1, 1)
+	source.Partitions[0].LeaderEpoch = 3004
+	a.expect(reverse, "")
+	a.expect(a.sync(source), "")
+	a.equal("state of A in step 6", a.state("t").Partitions[0], mirror.Partition{Began: a.env.Now, OwnBelow: 4004, Overdue: true})
+	a.do(a.interrupt(0, lostRecords))
+	a.expect(action(wire.MirrorRestart), "")
+	restarted := a.state("t").Partitions[0]
+	restarted.Replaced = mirror.Replacement{}
+	a.equal("state of A after the restart", restarted, mirror.Partition{Began: a.env.Now, RestartEpoch: 4005})
+}
+
 func TestOnlyReverseMirrorTakesOverLocalTopic(t *testing.T) {
 	c := newMirroring(t)
 	source, tiered := atSource("v", 3), atSource("w", 1)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -66,14 +67,28 @@ func (s *sketch) read(from wire.Offset, batches int) (all []byte) {
 // compareLogs runs a cursor until it stops or copies. The source ignores the epochs in fetches.
 func compareLogs(t *testing.T, state Partition, here, there sketch) (c *Cursor, e Effects, steps int) {
 	t.Helper()
-	c, s := NewCursor(Place{Topic: "t", ID: sourceID}, state, here.Log), newScene()
-	s.source.Leader.LeaderEpoch, c.began = there.LeaderEpoch, start
+	c = NewCursor(Place{Topic: "t", ID: sourceID}, state, here.Log)
+	c.began = start
+	e, steps = finishComparison(t, c, here, there)
+	return c, e, steps
+}
+
+// survey returns the survey of a source with this log.
+func (s *sketch) survey() *Survey {
+	sc := newScene()
+	sc.source.Leader.LeaderEpoch = s.LeaderEpoch
+	return sc.survey
+}
+
+// finishComparison is like compareLogs, for a cursor in any step.
+func finishComparison(t *testing.T, c *Cursor, here, there sketch) (e Effects, steps int) {
+	t.Helper()
 	for ; c.Step() != Ended && c.compared == wire.NoEpoch; steps++ {
 		switch step := c.Step(); {
 		case steps > 10_000:
 			t.Fatalf("step after %d others = %d, want that the comparison ends", steps, step)
 		case step == Locating:
-			e = c.Locate(s.survey)
+			e = c.Locate(there.survey())
 		case step == Bounding:
 			e = c.Bounded(Bounds{Start: there.Start, End: there.End}, start.Add(time.Duration(steps)*time.Second))
 		case step == Reading:
@@ -86,7 +101,7 @@ func compareLogs(t *testing.T, state Partition, here, there sketch) (c *Cursor, 
 			e = c.Fetched(&Fetched{Start: there.Start, End: there.End, Batches: there.read(c.Fetch().Offset, 5)}, start, start, time.Hour)
 		}
 	}
-	return c, e, steps
+	return e, steps
 }
 
 func TestOffsetsThatCannotBeComparedNeverCountAsEqual(t *testing.T) {
@@ -223,5 +238,110 @@ func TestReverseCursorAsksOnlyLaterSourceForItsOwnEpoch(t *testing.T) {
 		c.Locate(s.survey)
 		equal(t, "epoch in the fetch after a failover", c.Fetch().LastEpoch, localEpoch)
 		says(t, "stop", feed(c, Fetched{Diverging: &wire.EpochEnd{LeaderEpoch: answered, EndOffset: 6}}, 0).Stop.Why, stop)
+	}
+}
+
+func TestPartOfHeaderProvesNoDifference(t *testing.T) {
+	here := draw(localEpoch, "a") // ends at offset 1, as a header of zeros does
+	c := located(Partition{}, here.Log)
+	feed(c, answer(here.read(0, 1)[:record.HeaderBytes-1]), 0)
+	equal(t, "step", c.Step(), Comparing)
+}
+
+func TestEmptyLogMayLackOnlyOffsetsThatItsOwnMirrorHasGivenUp(t *testing.T) {
+	for name, tc := range map[string]struct {
+		state Partition
+		stop  string
+	}{
+		"restart of this mirror":       {Partition{RestartOffset: 2}, ""},
+		"restart of an earlier mirror": {Partition{RestartOffset: 2, OwnBelow: 9000}, "still has the offsets 0 to 1"},
+	} {
+		_, e, _ := compareLogs(t, tc.state, draw(localEpoch, "--"), draw(sourceEpoch, "a b c"))
+		says(t, name+": stop", e.Stop.Why, tc.stop)
+	}
+}
+
+func TestDatingWaitsForBatchBeforeLogStart(t *testing.T) {
+	c := copying(Partition{OwnBelow: 9000})
+	feed(c, answer(), 0)
+	equal(t, "fetch", c.Fetch(), Fetch{c.Place(), 3, wire.NoEpoch, PartitionBytes})
+	feed(c, answer(), 0)
+	equal(t, "step after an answer without batches", c.Step(), Dating)
+}
+
+func TestLogThatMayDifferNoLongerCountsAsCompared(t *testing.T) {
+	here := draw(localEpoch, "a b |")
+	c, _, _ := compareLogs(t, Partition{OwnBelow: 9000}, here, draw(sourceEpoch, "a b"))
+	equal(t, "compared epoch at first", report(c, 0).Compared, sourceEpoch)
+	says(t, "stop", c.Bounded(Bounds{Start: 3, End: 4}, start).Stop.Why, "cannot be compared")
+	equal(t, "compared epoch after the stop", report(c, 0).Compared, wire.NoEpoch)
+}
+
+// searching returns a cursor whose source has compacted the last batch of logToTen. The cursor needs the local batches from offset 4 on.
+func searching() *Cursor {
+	c := located(Partition{}, logToTen())
+	c.Fetched(new(answer(batch(12, "c"))), start, start, time.Hour)
+	return c
+}
+
+func TestUnreadableLocalBatchMakesCursorCompareAgain(t *testing.T) {
+	for name, tc := range map[string]struct {
+		batches []byte
+		err     error
+	}{
+		"failed read":   {nil, wire.KafkaStorageError},
+		"damaged batch": {withByte(copied(4, "z"), record.MagicAt, 1), nil},
+	} {
+		c := searching()
+		says(t, name+": problem", fmt.Sprint(c.Read(tc.batches, tc.err).Problem), "cannot read offset 4")
+		equal(t, name+": step", c.Step(), Locating)
+	}
+}
+
+func TestSearchConcludesNothingFromAnswerWithoutUsableBatch(t *testing.T) {
+	oldFormat := func(base wire.Offset) []byte { return withByte(batch(base, "z"), record.MagicAt, 1) }
+	for name, tc := range map[string]struct {
+		answer  Fetched
+		step    Step
+		next    wire.Offset // first offset that is not known to be equal
+		problem string
+	}{
+		"error":                {Fetched{Err: wire.Errorf(wire.FencedLeaderEpoch, "election")}, Locating, 4, "election"},
+		"shorter source":       {Fetched{End: 4}, Locating, 4, "has not served offset 4"},
+		"no batch":             {answer(), Searching, 4, ""},
+		"partial batch":        {answer(batch(4, "z")[:65]), Searching, 4, ""},
+		"unreadable batch":     {answer(oldFormat(4)), Tracing, 4, ""},
+		"unreadable successor": {answer(batch(4, "z"), oldFormat(5)), Reading, 5, ""},
+	} {
+		c := searching()
+		c.Read(copied(4, "z"), nil)
+		problem := ""
+		if e := c.Fetched(&tc.answer, start, start, time.Hour); e.Problem != nil {
+			problem = e.Problem.Error()
+		}
+		says(t, name+": problem", problem, tc.problem)
+		equal(t, name+": step, offset", []any{c.Step(), c.LocalOffset()}, []any{tc.step, tc.next})
+	}
+}
+
+func TestBatchesAreComparedByHeadersAndThenByRecords(t *testing.T) {
+	otherProducer := batch(0, "ab")
+	record.SetProducer(otherProducer, 2, 0, 0)
+	const gzip = 1
+	undecodable := withByte(thinned(0, "a_"), record.AttributesAt+1, gzip)
+	for name, tc := range map[string]struct {
+		a, b []byte
+		want verdict
+	}{
+		"same producer and sequence, no records": {batch(0, "ab"), emptied(batch(0, "ab")), same},
+		"same records of another producer":       {batch(0, "ab"), otherProducer, different},
+		"same record after a removed one":        {thinned(0, "ab"), thinned(0, "_b"), same},
+		"other record after a removed one":       {thinned(0, "ab"), thinned(0, "_x"), different},
+		"records that cannot be decompressed":    {thinned(0, "ab"), undecodable, unproven},
+	} {
+		a, _ := split(tc.a, 0)
+		b, _ := split(tc.b, 0)
+		equal(t, name, compareBatches(&a[0], &b[0]), tc.want)
+		equal(t, name+", swapped", compareBatches(&b[0], &a[0]), tc.want)
 	}
 }

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -117,6 +118,7 @@ func TestCursorComparesLastBatchBeforeItCopies(t *testing.T) {
 		"removed by compaction":  {answer(batch(12, "c")), Copying, ""},
 		"no batch":               {answer(), Comparing, ""},
 		"part of a header":       {answer(batch(8, "ab")[:20]), Comparing, ""},
+		"part of an earlier one": {answer(batch(7, "z")[:65]), Comparing, ""},
 		"other records":          {answer(batch(8, "ax")), Ended, "lost records, within the offsets 4 to 9"},
 		"other offsets":          {answer(emptied(batch(8, "abc"))), Ended, "lost records"},
 		"other producer":         {answer(emptied(otherProducer)), Ended, "lost records"},
@@ -140,18 +142,20 @@ func TestCursorCopiesWholeBatchesWithLocalEpoch(t *testing.T) {
 		next   wire.Offset
 		stop   string
 	}{
-		"no batch":       {answer(), nil, 10, ""},
-		"gap":            {answer(batch(10, "c"), batch(15, "de")), slices.Concat(copied(10, "c"), copied(15, "de")), 17, ""},
-		"no records":     {answer(emptied(batch(10, "cd"))), emptied(copied(10, "cd")), 12, ""},
-		"partial batch":  {answer(batch(10, "c"), batch(11, "d")[:65]), copied(10, "c"), 11, ""},
-		"known batch":    {answer(batch(8, "ab"), batch(10, "c")), copied(10, "c"), 11, ""},
-		"repeated batch": {answer(batch(10, "c"), batch(10, "c")), copied(10, "c"), 11, ""},
-		"later damage":   {answer(batch(10, "c"), withByte(batch(11, "d"), record.CountAt, 1)), copied(10, "c"), 11, ""},
-		"damage":         {answer(withByte(batch(10, "c"), record.CountAt, 1)), nil, 10, "offset 10 is damaged"},
-		"wrong checksum": {answer(withByte(batch(10, "c"), record.HeaderBytes, 0)), nil, 10, "offset 10 is damaged"},
-		"wide gap":       {answer(batch(1<<32, "c")), nil, 10, "follows a gap"},
-		"old format":     {answer(withByte(batch(10, "c"), record.MagicAt, 1)), nil, 10, "before Kafka 0.11"},
-		"overlap":        {answer(batch(9, "bc")), nil, 10, "lost records"},
+		"no batch":              {answer(), nil, 10, ""},
+		"gap":                   {answer(batch(10, "c"), batch(15, "de")), slices.Concat(copied(10, "c"), copied(15, "de")), 17, ""},
+		"no records":            {answer(emptied(batch(10, "cd"))), emptied(copied(10, "cd")), 12, ""},
+		"partial batch":         {answer(batch(10, "c"), batch(11, "d")[:65]), copied(10, "c"), 11, ""},
+		"only a part":           {answer(batch(10, "c")[:65]), nil, 10, ""},
+		"known batch":           {answer(batch(8, "ab"), batch(10, "c")), copied(10, "c"), 11, ""},
+		"repeated batch":        {answer(batch(10, "c"), batch(10, "c")), copied(10, "c"), 11, ""},
+		"later damage":          {answer(batch(10, "c"), withByte(batch(11, "d"), record.CountAt, 1)), copied(10, "c"), 11, ""},
+		"damage":                {answer(withByte(batch(10, "c"), record.CountAt, 1)), nil, 10, "offset 10 is damaged"},
+		"wrong checksum":        {answer(withByte(batch(10, "c"), record.HeaderBytes, 0)), nil, 10, "offset 10 is damaged"},
+		"last offset overflows": {answer(batch(math.MaxInt64, "cd")), nil, 10, "offset 10 is damaged"},
+		"wide gap":              {answer(batch(1<<32, "c")), nil, 10, "follows a gap"},
+		"old format":            {answer(withByte(batch(10, "c"), record.MagicAt, 1)), nil, 10, "before Kafka 0.11"},
+		"overlap":               {answer(batch(9, "bc")), nil, 10, "lost records"},
 	} {
 		c := copying(Partition{})
 		e := feed(c, tc.answer, 0)
@@ -159,6 +163,47 @@ func TestCursorCopiesWholeBatchesWithLocalEpoch(t *testing.T) {
 		equal(t, name+": next fetch", c.Fetch(), Fetch{c.Place(), tc.next, sourceEpoch, PartitionBytes})
 		says(t, name+": stop", e.Stop.Why, tc.stop)
 	}
+}
+
+func TestComparisonStopsAtBatchInOldFormat(t *testing.T) {
+	e := feed(located(Partition{}, logToTen()), answer(withByte(batch(8, "ab"), record.MagicAt, 1)), 0)
+	says(t, "stop", e.Stop.Why, "before Kafka 0.11")
+	equal(t, "unreadable, differs", []bool{e.Stop.Unreadable, e.Stop.Differs}, []bool{true, false})
+}
+
+func TestCursorAppendsNoMoreThanLargestBatchAtOnce(t *testing.T) {
+	next := batch(10, "c")
+	h, _ := record.ParseHeader(next)
+	full := run{batches: make([]byte, wire.LargestBatchBytes-len(next), wire.LargestBatchBytes)}
+	equal(t, "batch that just fits", full.check(&h, next, 10), nil)
+	full.batches = append(full.batches, 0)
+	err := full.check(&h, next, 10)
+	equal(t, "batch with one byte too many", wire.Code(err), wire.MessageTooLarge)
+	says(t, "stop if that is the first batch", copying(Partition{}).unreadable(err).Stop.Why, "larger than 60 MiB")
+}
+
+func TestCursorOmitsEpochThatSourceMayNotKnowUntilNextBatch(t *testing.T) {
+	c := copying(Partition{})
+	feed(c, Fetched{Err: wire.OffsetOutOfRange}, 0)
+	c.Bounded(Bounds{End: 20}, start)
+	c.Locate(newScene().survey)
+	equal(t, "epoch after the source has refused an offset in its range", c.Fetch().LastEpoch, wire.NoEpoch)
+	feed(c, answer(batch(8, "ab")), 0)
+	feed(c, answer(batch(10, "c")), 0)
+	equal(t, "epoch after the next batch", c.Fetch().LastEpoch, sourceEpoch)
+}
+
+func TestCursorIsNoLongerLateOnceItHasCaughtUp(t *testing.T) {
+	c := copying(Partition{Overdue: true})
+	feed(c, Fetched{End: 10}, 0)
+	c.Committed(10)
+	equal(t, "batches after a gap", feed(c, answer(batch(11, "c")), time.Second).Batches, copied(11, "c"))
+}
+
+func TestTimeForFirstCopyBeginsWithFirstBatch(t *testing.T) {
+	c := located(Partition{Overdue: true}, Log{LeaderEpoch: localEpoch})
+	feed(c, answer(batch(0, "a")), 2*time.Hour)
+	equal(t, "batches after a gap", feed(c, answer(batch(5, "b")), 2*time.Hour+time.Second).Batches, copied(5, "b"))
 }
 
 func TestLateCursorStopsOnlyIfCompactionHasRemovedRecords(t *testing.T) {
@@ -223,6 +268,14 @@ func TestCursorStopsIfSourceStaysShorter(t *testing.T) {
 	says(t, "stop", short(time.Minute+shortPatience), "offsets 4 to 9")
 }
 
+func TestRetentionAtShorterSourceDoesNotHideItsLoss(t *testing.T) {
+	c := copying(Partition{})
+	c.Bounded(Bounds{End: 7}, start)
+	e := searchInVain(c, c.Bounded(Bounds{Start: 11, End: 20}, start.Add(time.Second)))
+	says(t, "stop", e.Stop.Why, "lost records")
+	equal(t, "restart", e.Restart, 0)
+}
+
 func TestShortLogOfReplacedLeaderDoesNotStopCursor(t *testing.T) {
 	for elections, stop := range []string{"lost records", ""} {
 		c, s := copying(Partition{}), newScene()
@@ -268,6 +321,15 @@ func TestLogStartAndLagFollowHighWatermark(t *testing.T) {
 		feed(c, Fetched{End: wire.Offset(40 + i)}, time.Duration(40+i)*time.Second)
 	}
 	equal(t, "marks of a log that stays behind", len(c.lag.ahead), maxMarks)
+}
+
+func TestLagCountsFromLastAnswerWithSameEnd(t *testing.T) {
+	c := copying(Partition{})
+	for _, after := range []time.Duration{0, time.Minute, time.Minute + time.Second} {
+		feed(c, Fetched{End: 20}, after)
+	}
+	c.Committed(20)
+	equal(t, "behind", report(c, time.Minute+time.Second).Behind, 0)
 }
 
 // Whatever the source answers, a cursor appends only whole batches of that answer, which continue the log.

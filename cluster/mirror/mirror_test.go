@@ -40,3 +40,9 @@ func TestMirrorRefusesAnotherCluster(t *testing.T) {
 	equal(t, "survey of the source", m.CheckCluster(&Survey{ClusterID: "source"}), nil)
 	equal(t, "survey of another cluster", wire.Code(m.CheckCluster(&Survey{ClusterID: "other"})), wire.InconsistentClusterID)
 }
+
+func TestStatusShowsErrorWithoutNameOfItsCode(t *testing.T) {
+	err := wire.Errorf(wire.LeaderNotAvailable, "not ready")
+	equal(t, "text of an error with a code", Text(err), "not ready")
+	equal(t, "text of a wrapping error", Text(fmt.Errorf("survey: %w", err)), "survey: "+err.Error())
+}

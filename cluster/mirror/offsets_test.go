@@ -74,3 +74,33 @@ func TestRestoredTopicLowersOffsetsFromBeforeARestart(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupKeepsNoReplacementsOfIntactTopic(t *testing.T) {
+	var ordinary *Topic
+	equal(t, "replacements of an ordinary topic", ordinary.Replacements(), nil)
+	caughtUp := &Topic{Partitions: []Partition{{RestartEpoch: 1, Began: start, CaughtUp: Mark{At: start}}}}
+	equal(t, "replacements of a complete copy", caughtUp.Replacements(), nil)
+}
+
+func TestMirrorFollowsTopicSinceItsCreationOrLaterTakeover(t *testing.T) {
+	m, later := &Mirror{Created: start}, start.Add(time.Hour)
+	equal(t, "ordinary topic", m.Since(nil), start)
+	equal(t, "copied topic", m.Since(&Topic{}), start)
+	equal(t, "topic that was taken over later", m.Since(&Topic{TakenOver: later}), later)
+}
+
+func TestLastReplacementIsLatestOfAllPartitions(t *testing.T) {
+	later := start.Add(time.Hour)
+	topic := &Topic{Partitions: []Partition{{}, {Replaced: Replacement{At: later}}, {Replaced: Replacement{At: start}}}}
+	equal(t, "last replacement", LastReplacement([]Local{{Topic: topic}}), later)
+}
+
+func TestGroupLacksOffsetsUntilEachReadOnlyPartitionHasOne(t *testing.T) {
+	s, delivered := newScene(), Delivered{}
+	offsets := []wire.OffsetCommit{{Topic: "t", TopicID: localID}, {Topic: "t", TopicID: localID, Partition: 1}}
+	atSource := []Group{{ID: "g", Offsets: offsets}, {ID: "other", Offsets: []wire.OffsetCommit{{Topic: "unmirrored"}}}}
+	delivered.Add(Group{ID: "g", Offsets: offsets[:1]})
+	equal(t, "groups after the first offset", delivered.Lacking(atSource, s.topics), []string{"g"})
+	delivered.Add(Group{ID: "g", Offsets: offsets[1:]})
+	equal(t, "groups after both offsets", delivered.Lacking(atSource, s.topics), nil)
+}

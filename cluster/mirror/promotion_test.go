@@ -64,6 +64,32 @@ func TestPromotionWaitsForQuietSource(t *testing.T) {
 	}
 }
 
+func TestPromotionOfSomeTopicsNeitherAwaitsNorTakesOthers(t *testing.T) {
+	s, p := newScene(), new(Promotion)
+	s.mirror.State = wire.MirrorFollowing
+	s.topics = append(s.topics, Local{"u", wire.TopicID{3}, following}) // the source has deleted it
+	s.check(p, 0)
+	got, why := s.check(p, time.Minute)
+	says(t, "waiting", why, "")
+	equal(t, "number of partitions", len(got), 1)
+}
+
+func TestTopicIsNotNamedAsUnfollowedWhileMirrorCopiesItOrCannotJudge(t *testing.T) {
+	for name, change := range map[string]func(*scene){
+		"read-only": func(*scene) {},
+		"new topic": (*scene).addTopic,
+		"not described": func(s *scene) {
+			s.promote(start)
+			s.mirror.Released = []string{"t"}
+			s.survey.Topics[0] = SourceTopic{Name: "t", Err: wire.LeaderNotAvailable}
+		},
+	} {
+		s := newScene()
+		change(s)
+		equal(t, name+": problems", s.mirror.Unfollowed(s.topics, s.survey), nil)
+	}
+}
+
 func TestGrownCountsOffsetsAfterPromotion(t *testing.T) {
 	s := newScene()
 	equal(t, "growth from 12 to 20", Grown(s.topics[0], s.survey), 8)
