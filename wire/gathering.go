@@ -36,7 +36,9 @@ type gathered struct {
 // ReadAll replaces all results. It returns true if the request must be answered now, because there are enough records or
 // an error.
 func (g *Gathering) ReadAll() bool {
-	g.held, g.released, g.urgent = 0, 0, len(g.Results) == 0
+	g.held = 0
+	g.released = 0
+	g.urgent = len(g.Results) == 0
 	for i := range g.Results {
 		g.read(i)
 	}

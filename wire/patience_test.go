@@ -37,7 +37,8 @@ func TestPatienceEndsWithItsParent(t *testing.T) {
 	ctx, cancel := WithPatience(parent, time.Hour)
 	defer cancel()
 	end(RequestTimedOut)
-	if <-ctx.Done(); !errors.Is(ctx.Err(), context.Canceled) || !errors.Is(context.Cause(ctx), RequestTimedOut) {
+	<-ctx.Done()
+	if !errors.Is(ctx.Err(), context.Canceled) || !errors.Is(context.Cause(ctx), RequestTimedOut) {
 		t.Errorf("context ended with %v because of %v, want the error and the cause of its parent", ctx.Err(), context.Cause(ctx))
 	}
 }

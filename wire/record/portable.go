@@ -68,7 +68,13 @@ func portableLZ4(src []byte) bool {
 
 // shortXXH32 returns the 32-bit xxHash with seed 0 of fewer than 16 bytes. The library for LZ4 does not export its own.
 func shortXXH32(b []byte) uint32 {
-	const prime1, prime2, prime3, prime4, prime5 = 2654435761, 2246822519, 3266489917, 668265263, 374761393
+	const (
+		prime1 = 2654435761
+		prime2 = 2246822519
+		prime3 = 3266489917
+		prime4 = 668265263
+		prime5 = 374761393
+	)
 	h := prime5 + uint32(len(b))
 	for ; len(b) >= 4; b = b[4:] {
 		h = bits.RotateLeft32(h+binary.LittleEndian.Uint32(b)*prime3, 17) * prime4

@@ -62,7 +62,11 @@ type variant struct {
 func variants(t *testing.T, records []byte) []variant {
 	t.Helper()
 	const alone, size64K = lz4Version | lz4BlocksAlone, 0x40
-	const window128M, window144M, window2G = 17 << 3, 17<<3 | 1, 21 << 3
+	const (
+		window128M = 17 << 3
+		window144M = 17<<3 | 1
+		window2G   = 21 << 3
+	)
 	head, tail := records[:100], records[100:]
 	frame := compressLZ4(nil, 0, records)
 	skippable := []byte{0x5A, 0x2A, 0x4D, 0x18, 2, 0, 0, 0, 'h', 'i'} // the same in LZ4 and zstd
@@ -141,7 +145,9 @@ func TestRecompressedBatchKeepsItsProducerAndTransaction(t *testing.T) {
 	linked := lz4With(produced(None, 50)[HeaderBytes:], lz4Version, 0x40)
 	batch := changed(compressedAs(LZ4, linked), func(h *Header) {
 		h.Attributes |= AttributeTransactional
-		h.Producer, h.ProducerEpoch, h.BaseSequence = 7, 3, 100
+		h.Producer = 7
+		h.ProducerEpoch = 3
+		h.BaseSequence = 100
 	})
 	c, err := Check(batch, defaultLimits, now)
 	if err != nil || !c.Rewritten || !VerifyCRC(c.Batches) {
