@@ -52,7 +52,9 @@ func TestAnchorKeepsRecordsFromRetentionDeletionAndCompaction(t *testing.T) {
 				k.put("key=value")
 			}
 			k.settleAll()
-			anchor, end, want := k.Anchor(), k.EndOffset(), readAll(t, k.Log, 1000)
+			anchor := k.Anchor()
+			end := k.EndOffset()
+			want := readAll(t, k.Log, 1000)
 			k.put("key=newer")
 			k.settleAll()
 			size := k.Size()

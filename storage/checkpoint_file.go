@@ -107,7 +107,9 @@ func (f *checkpointFile) changesOf(logs []*Log) (changes offsetCheckpoint, falle
 
 // replace writes the offsets of all partitions.
 func (f *checkpointFile) replace() error {
-	d, offsets, salt := f.dir, f.current(), uint64(0)
+	d := f.dir
+	offsets := f.current()
+	var salt uint64
 	if d.usesChanges(len(offsets)) {
 		salt = rand.Uint64()
 	}
@@ -118,7 +120,9 @@ func (f *checkpointFile) replace() error {
 	if f.salt != 0 {
 		d.removeAll(f.path() + changesSuffix)
 	}
-	f.saved, f.salt, f.changesBytes = offsets, salt, 0
+	f.saved = offsets
+	f.salt = salt
+	f.changesBytes = 0
 	return nil
 }
 

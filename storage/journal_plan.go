@@ -70,7 +70,8 @@ func (p *replayPlan) add(e journal.Entry) error {
 		return nil
 	}
 	size, err := p.sizeOf(l, e)
-	switch end := e.At + int64(len(e.Batches)); {
+	end := e.At + int64(len(e.Batches))
+	switch {
 	case err != nil:
 		return err
 	case e.At <= size:

@@ -26,13 +26,17 @@ func (b *busyDir) restart() time.Duration {
 		_ = b.Close()
 	}
 	cfg := testDirConfig()
-	cfg.Now, cfg.CheckpointInterval, cfg.JournalBytes = time.Now, time.Second, journal.MinBytes
+	cfg.Now = time.Now
+	cfg.CheckpointInterval = time.Second
+	cfg.JournalBytes = journal.MinBytes
 	var err error
 	if b.Dir, err = OpenDir(b.fsys, "/data", cfg, slog.New(slog.DiscardHandler)); err != nil {
 		b.Fatal(err)
 	}
 	b.AllowJournal()
-	began, opened, logCfg := time.Now(), make(chan error), testLogConfig()
+	began := time.Now()
+	opened := make(chan error)
+	logCfg := testLogConfig()
 	logCfg.Salvage = true
 	b.OpenLogAsync(LogRef{"replicated", 0, testTopic}, logCfg, func(_ *Log, err error) { opened <- err })
 	if err := <-opened; err != nil {

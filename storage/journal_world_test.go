@@ -397,7 +397,9 @@ func (w *world) recreate(name string) {
 func (w *world) rot(name string, offset wire.Offset) {
 	l := w.logs[name]
 	l.withdraw(offset)
-	l.cfg.Salvage, l.cfg.Refill, w.rotten = true, true, true
+	l.cfg.Salvage = true
+	l.cfg.Refill = true
+	w.rotten = true
 	w.must(w.disk.Rot(fmt.Sprintf("data/%s/%020d.log", l.ref, 0), int64(offset)*int64(len(l.batches[0]))+smallValueBytes/2))
 	w.dirs[l.dir].Scrub()
 	w.tick()

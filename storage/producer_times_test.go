@@ -101,7 +101,8 @@ func TestAppendLeavesListingOfProducersToKeeper(t *testing.T) {
 	}
 	byAppends := listed
 	l.dir.keeper.ticking.Unlock()
-	if l.dir.Tick(); byAppends != 0 || listed != 1 {
+	l.dir.Tick()
+	if byAppends != 0 || listed != 1 {
 		t.Errorf("the appends have listed the producers %d times, and the keeper %d times; want 0 and 1", byAppends, listed-byAppends)
 	}
 }

@@ -70,7 +70,9 @@ func TestRoundOfSlowDiskAnswersItsLogsPieceByPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 200
 		fsys, cfg := &pacedFS{FS: crashfs.New()}, testDirConfig()
-		cfg.Now, cfg.CheckpointInterval, cfg.MaxOpenFiles = time.Now, time.Hour, 1000
+		cfg.Now = time.Now
+		cfg.CheckpointInterval = time.Hour
+		cfg.MaxOpenFiles = 1000
 		d, err := OpenDir(fsys, "/data", cfg, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
@@ -87,7 +89,8 @@ func TestRoundOfSlowDiskAnswersItsLogsPieceByPiece(t *testing.T) {
 			appendBatch(t, l, batch(1, 1, "x"), 1)
 		}
 		for before := int64(0); before < count; before = synced.Load() {
-			if time.Sleep(2 * pieceTime); synced.Load() == before {
+			time.Sleep(2 * pieceTime)
+			if synced.Load() == before {
 				t.Fatalf("synced logs = %d for %v, want more after each piece", before, 2*pieceTime)
 			}
 		}
@@ -119,7 +122,8 @@ func TestLargeSyncGetsFurtherTimeOnlyWhileOtherSyncsSucceed(t *testing.T) {
 			<-gate.Arrived()
 			began := time.Now()
 			for _, age := fsys.running.oldest(began); age < OverdueAfter; _, age = fsys.running.oldest(time.Now()) {
-				if time.Sleep(time.Second); c.probes {
+				time.Sleep(time.Second)
+				if c.probes {
 					write("/probe", 1)
 				}
 			}

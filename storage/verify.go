@@ -138,7 +138,9 @@ func (v *verifier) beginSegment(name string) {
 	base, dir := baseOf(name), filepath.Dir(name)
 	switch {
 	case dir != v.dir:
-		v.open, v.damaged, v.torn = openTransactions{}, false, false
+		v.open = openTransactions{}
+		v.damaged = false
+		v.torn = false
 		v.loadEpochs(dir)
 	case v.torn || base > v.end && !v.damaged && v.end >= v.recoveryPoint(dir):
 		v.torn = true

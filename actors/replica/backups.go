@@ -22,7 +22,9 @@ func (ps *Partitions) Cut(q *wire.CutPartition) (wire.CutEnd, *Anchored) {
 	}
 	// The anchor is set before the high watermark is read. So no record above the end has replaced one below it.
 	anchor := first.Log.Anchor()
-	head, start, bytes := past.part.Tier(), anchor.Start, first.Log.Size()
+	head := past.part.Tier()
+	start := anchor.Start
+	bytes := first.Log.Size()
 	if head != nil {
 		start, bytes = head.LogStart(start), bytes+head.Bytes
 	}

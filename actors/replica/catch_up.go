@@ -79,7 +79,10 @@ func (r *replicaActor) onRoom(msg *room) {
 	} else if yields {
 		maxBytes = storage.PieceBytes
 	}
-	log, pace, self, sys := r.log, s.pace, r.self, r.sys
+	log := r.log
+	pace := s.pace
+	self := r.self
+	sys := r.sys
 	sys.Background(func() {
 		if throttled {
 			read.measure(log, maxBytes, pace)
@@ -122,7 +125,8 @@ func (r *replicaActor) onCatchUpRead(msg *catchUpRead) {
 	case msg.withheld > 0:
 		s.piece = msg.withheld
 	case msg.buffer != nil:
-		if r.sendPiece(s, msg); s.unsent != nil {
+		r.sendPiece(s, msg)
+		if s.unsent != nil {
 			return
 		}
 	}

@@ -311,7 +311,9 @@ func (r *replicaActor) onLogTruncated(ctx actor.Context, msg *logTruncated) {
 		return
 	}
 	r.generation = msg.Generation
-	log, self, sys := r.log, r.self, r.sys
+	log := r.log
+	self := r.self
+	sys := r.sys
 	recovered := &producersRecovered{generation: msg.Generation}
 	r.sys.Background(func() {
 		log.AwaitSnapshot()

@@ -188,7 +188,9 @@ func (a *rawClient) deleteGroups(groups ...string) string {
 func (a *rawClient) joinShareGroup(group string) {
 	a.t.Helper()
 	q := kmsg.NewPtrShareGroupHeartbeatRequest()
-	q.GroupID, q.MemberID, q.SubscribedTopicNames = group, aMember, []string{a.topic}
+	q.GroupID = group
+	q.MemberID = aMember
+	q.SubscribedTopicNames = []string{a.topic}
 	a.repeatUntil("the share group has a member", 50*time.Millisecond, func() bool {
 		return ask[*kmsg.ShareGroupHeartbeatResponse](a, q).ErrorCode == 0
 	})

@@ -180,7 +180,9 @@ func beginLongFetch(ctx context.Context, g *grown) error {
 		return err
 	}
 	q := fetchOf(topicPartitions, 0, g.topics...)
-	q.SessionEpoch, q.MinBytes, q.MaxWaitMillis = -1, q.MaxBytes/2, patienceMillis
+	q.SessionEpoch = -1
+	q.MinBytes = q.MaxBytes / 2
+	q.MaxWaitMillis = patienceMillis
 	_, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, q, 1))
 	return err
 }

@@ -205,7 +205,9 @@ func fetchOf(partitions int32, offset int64, topics ...string) *kmsg.FetchReques
 	var each []kmsg.FetchRequestTopicPartition
 	for n := range partitions {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = n, offset, 1<<20
+		p.Partition = n
+		p.FetchOffset = offset
+		p.PartitionMaxBytes = 1 << 20
 		each = append(each, p)
 	}
 	q := &kmsg.FetchRequest{Version: 11, ReplicaID: -1, MinBytes: 1, MaxBytes: 50 << 20}
@@ -242,7 +244,10 @@ func joinOf(group int) *kmsg.ConsumerGroupHeartbeatRequest {
 func (g *grown) heartbeat(group int) error {
 	q := joinOf(group)
 	if g.epoch > 0 {
-		q.MemberEpoch, q.RebalanceTimeoutMillis, q.SubscribedTopicNames, q.Topics = g.epoch, -1, nil, nil
+		q.MemberEpoch = g.epoch
+		q.RebalanceTimeoutMillis = -1
+		q.SubscribedTopicNames = nil
+		q.Topics = nil
 	}
 	answer, err := g.ask(q)
 	if err != nil {

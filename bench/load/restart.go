@@ -87,7 +87,8 @@ func (f *restartFlags) run(ctx context.Context, b *bench) (report, error) {
 		r.Contestants = append(r.Contestants, c.name)
 		beds = append(beds, &restartBed{volumeBed: f.newBed(c, r, b.progress), flags: f})
 	}
-	if r.err = f.compare(ctx, b.work, beds); ctx.Err() != nil {
+	r.err = f.compare(ctx, b.work, beds)
+	if ctx.Err() != nil {
 		r.err = context.Cause(ctx) // without the logs of the brokers
 	}
 	for _, bed := range beds {

@@ -162,7 +162,8 @@ func (r *restartRun) now() (moment, error) {
 // stopVictim ends the broker, and waits until the given time.
 func (r *restartRun) stopVictim(ctx context.Context, until time.Time) error {
 	r.watch.excuse(r.addresses[r.victim])
-	if p := r.processes[r.victim]; r.flags.fault == faultKill {
+	p := r.processes[r.victim]
+	if r.flags.fault == faultKill {
 		p.Kill()
 	} else if err := p.Stop(); err != nil {
 		return err

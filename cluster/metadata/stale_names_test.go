@@ -67,7 +67,9 @@ func TestNameIsStaleAfterLossOfDisk(t *testing.T) {
 	c.trustName(2)
 	c.fence(true, 2)
 	blank := registration(2, 9)
-	blank.ID, blank.Directories, blank.IP = wire.NoBroker, []DirectoryID{"new"}, "10.0.0.2"
+	blank.ID = wire.NoBroker
+	blank.Directories = []DirectoryID{"new"}
+	blank.IP = "10.0.0.2"
 	c.do(blank)
 	if !c.img.hasStaleName(2) {
 		t.Error("the name of a broker with a new disk and a new address is not stale")

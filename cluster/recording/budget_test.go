@@ -61,7 +61,11 @@ func (*wideImage) Partition(wire.TopicID, int32) (wire.Partition, bool) {
 
 // Each case passes 64 MiB to 500 recordings, in another shape.
 func TestRecordingsKeepNoMoreAliveThanTheBudget(t *testing.T) {
-	const actors, calls, bytes = 500, 4, 32 << 10
+	const (
+		actors = 500
+		calls  = 4
+		bytes  = 32 << 10
+	)
 	image := new(wideImage)
 	for name, call := range map[string]func(a *actor, round int){
 		"bytes":    func(a *actor, _ int) { a.rename(bytes+1, 0) },

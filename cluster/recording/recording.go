@@ -122,7 +122,9 @@ func (p *part) isFull() bool {
 // Begin begins the recording at the given time, and is called once. The caller passes a pointer to the value of the
 // rules. If this value does not exist before the first call, the caller passes nil, and calls Created after the first call.
 func (r *Recording) Begin(budget *Budget, rules *Rules, value any, now time.Time) {
-	r.rules, r.value, r.last = rules, value, now.UnixNano()
+	r.rules = rules
+	r.value = value
+	r.last = now.UnixNano()
 	r.budget, r.claim = budget, &claim{owner: weak.Make(r)}
 	if value == nil {
 		budget.rotate(r, &part{begun: r.last, scale: 1})

@@ -106,7 +106,9 @@ func TestAcksLeaderAwaitsFlushOnlyIfLeaderCommitsAlone(t *testing.T) {
 		"acks=0":                           {one, one, 1, true, wire.AcksNone, false},
 	} {
 		leadership := single(c.fsync)
-		leadership.Replicas, leadership.ISR, leadership.MinISR = c.replicas, c.isr, c.minISR
+		leadership.Replicas = c.replicas
+		leadership.ISR = c.isr
+		leadership.MinISR = c.minISR
 		leadership.Incarnations, leadership.Eligible = []wire.Incarnation{1, 1}, []bool{true, true}
 		l, _ := NewLeader(leadership, LogState{}, t0)
 		l.Appended(3, t0)

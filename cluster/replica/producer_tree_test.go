@@ -80,7 +80,9 @@ func TestTreeMatchesMapAndFrozenSetsNeverChange(t *testing.T) {
 		start wire.Offset
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		p, model, end := NewProducers(), map[wire.ProducerID]modelled{}, wire.Offset(0)
+		p := NewProducers()
+		model := map[wire.ProducerID]modelled{}
+		end := wire.Offset(0)
 		frozen := map[ProducerSet][]wire.ProducerBatch{}
 		shift := rapid.SampledFrom([]int{0, 57}).Draw(t, "shift") // ids with equal low bits give the longest paths
 		for range 150 {

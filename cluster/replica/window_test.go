@@ -39,7 +39,8 @@ func TestWindowHoldsTwiceWhatProducersAppendWithinItsLimit(t *testing.T) {
 	w.Acknowledged(minPieceBytes, time.Millisecond, 0)
 	for appended, want := range map[int64]int64{2 << 20: 4 << 20, 1 << 30: maxWindowBytes} {
 		slow := w
-		if slow.Acknowledged(minPieceBytes, time.Second, appended); slow.Bytes() != want {
+		slow.Acknowledged(minPieceBytes, time.Second, appended)
+		if slow.Bytes() != want {
 			t.Errorf("window after a slow piece and %d appended bytes = %d, want %d", appended, slow.Bytes(), want)
 		}
 	}

@@ -20,7 +20,11 @@ func TestAddressOfOneOfSeveralListeners(t *testing.T) {
 			func(c *Cluster) { c.InContainer, c.Brokers[0].Port = true, 9192 }, "connection refused", "INSIDE://broker-2:29092,",
 		},
 		"unreachable name in a container": {
-			func(c *Cluster) { c.InContainer, c.Brokers[1].Host, c.Brokers[1].Port = true, "broker-2", 29092 },
+			func(c *Cluster) {
+				c.InContainer = true
+				c.Brokers[1].Host = "broker-2"
+				c.Brokers[1].Port = 29092
+			},
 			"connection refused", "INSIDE://HOST:29092,OUTSIDE://localhost:9192",
 		},
 		"remote client at the listener for the host": {

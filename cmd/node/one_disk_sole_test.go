@@ -113,7 +113,9 @@ func newSoleFixture(t *testing.T, o outage) *soleFixture {
 		s.produce("orders", nil) // not the first record of its segment, so it is only in the journal
 		time.Sleep(1100 * time.Millisecond)
 		o.stop(s.Cluster)
-		f.history.last, f.ledger, f.stopped = diskCopy(b.Copy(virtual.Data)), s.shopLedger, time.Now()
+		f.history.last = diskCopy(b.Copy(virtual.Data))
+		f.ledger = s.shopLedger
+		f.stopped = time.Now()
 	})
 	if t.Failed() {
 		t.FailNow()

@@ -373,7 +373,9 @@ func listeningPorts(t *testing.T, pid int) (ports []uint64) {
 	const listening = "0A"
 	for line := range strings.Lines(string(table)) {
 		fields := strings.Fields(line)
-		address, state, inode := fields[1], fields[3], fields[9]
+		address := fields[1]
+		state := fields[3]
+		inode := fields[9]
 		if state == listening && owned["socket:["+inode+"]"] {
 			_, digits, _ := strings.Cut(address, ":")
 			port, _ := strconv.ParseUint(digits, 16, 16)

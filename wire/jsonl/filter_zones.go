@@ -27,7 +27,9 @@ func parseWithZoneName(text string) moment {
 	if parts == nil {
 		return moment{}
 	}
-	clock, offset, name := parts[1], parts[2], parts[3]
+	clock := parts[1]
+	offset := parts[2]
+	name := parts[3]
 	m := parseISO(clock + offset)
 	if m.kind != zoneless {
 		return m

@@ -382,7 +382,9 @@ func (c *conn) park(s *fetchSession, q *kmsg.FetchRequest) {
 
 // parkPart does the same as park for one result. It returns false if the partition has news already.
 func (c *conn) parkPart(s *fetchSession, q *kmsg.FetchRequest, r *partResult) bool {
-	f, p, got := &c.fetch, r.part, &r.fetched
+	f := &c.fetch
+	p := r.part
+	got := &r.fetched
 	switch {
 	case s.closed:
 		return true
@@ -419,12 +421,17 @@ func (f *fetchState) reset() {
 	clear(f.results)
 	clear(f.changed)
 	f.results, f.changed = f.results[:0], f.changed[:0]
-	f.records, f.omitted, f.released = 0, 0, 0
+	f.records = 0
+	f.omitted = 0
+	f.released = 0
 	f.urgent, f.reread = false, false
 	if max(f.width, cap(f.results), cap(f.ready)) <= partsKept && f.reserved.mayKeep(int64(cap(f.results))*resultBytes) {
 		return
 	}
-	f.results, f.ready, f.changed, f.request = nil, nil, nil, kmsg.FetchRequest{}
+	f.results = nil
+	f.ready = nil
+	f.changed = nil
+	f.request = kmsg.FetchRequest{}
 	if f.single != nil {
 		f.single.reset(nil)
 		f.single = nil

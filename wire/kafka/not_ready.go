@@ -49,7 +49,9 @@ func answerForMirror(c net.Conn) []byte {
 		return nil
 	}
 	d := decoder{rest: request}
-	key, version, correlation := d.int16(), d.int16(), d.int32()
+	key := d.int16()
+	version := d.int16()
+	correlation := d.int32()
 	clientID, _ := d.nullable(d.stringLength())
 	if d.bad || key != int16(kmsg.ApiVersions) || string(clientID) != wire.MirrorClientID {
 		return nil

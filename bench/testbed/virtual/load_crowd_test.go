@@ -57,7 +57,9 @@ func (c *crowd) run(ctx context.Context) {
 	const maxBacklogBytes = 64 << 20
 	for ctx.Err() == nil {
 		c.mu.Lock()
-		perSecond, size, backlog := c.perSecond, c.size, c.backlog
+		perSecond := c.perSecond
+		size := c.size
+		backlog := c.backlog
 		c.mu.Unlock()
 		if perSecond > 0 && backlog < maxBacklogBytes {
 			c.send(rand.Int32N(c.partitions), size, nil)

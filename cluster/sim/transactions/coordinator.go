@@ -67,7 +67,9 @@ func (c *coordinator) end(why error) {
 	for _, id := range slices.Sorted(maps.Keys(c.halts)) {
 		c.halts[id](notCoordinator(why))
 	}
-	c.calls, c.order, c.halts = nil, nil, nil
+	c.calls = nil
+	c.order = nil
+	c.halts = nil
 }
 
 // notCoordinator returns the error that clients get when a coordinator ends.
