@@ -52,7 +52,8 @@ func (c *copier) cut(_ context.Context, q *wire.CutPartitions) *wire.CutEnds {
 	}
 	if local == nil {
 		local = &localCut{
-			anchors: make(map[wire.TopicPartition]*replica.Anchored), expiry: time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
+			anchors: make(map[wire.TopicPartition]*replica.Anchored),
+			expiry:  time.AfterFunc(abandonedAfter, func() { c.end(q.Cut) }), done: make(chan struct{}),
 		}
 		c.cuts[q.Cut] = local
 	}
