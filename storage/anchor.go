@@ -95,7 +95,8 @@ func (h *Anchor) check(offset wire.Offset) error {
 		return l.errTruncating()
 	case removed || l.swaps.Load() != h.swaps:
 		return wire.Errorf(wire.KafkaStorageError,
-			"records of %s were deleted or compacted before they were copied; they are kept only while %d %% of the disk are free", l.ref, anchorsNeedFreePercent)
+			"records of %s were deleted or compacted before they were copied; they are kept only while %d %% of the disk are free",
+			l.ref, anchorsNeedFreePercent)
 	}
 	return nil
 }

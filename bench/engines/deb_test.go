@@ -133,7 +133,7 @@ func TestDebHasDocumentsAndRefusesDirectoriesThatSystemCleans(t *testing.T) {
 	m.install(newRelease, "systemctl enable --now troupe")
 	m.run("! systemctl is-active troupe")
 	for path, want := range map[string]string{
-		"doc/troupe/cmd/manual/OPERATING.md":           "finish-upgrade",
+		"doc/troupe/cmd/manual/OPERATING.md":    "finish-upgrade",
 		"doc/troupe/cmd/exposition/alerts.yml":  "alert: Troupe",
 		"man/man1/troupe.1.gz":                  ".SH NAME",
 		"man/man1/troupe-broker.1.gz":           ".SH NAME",
