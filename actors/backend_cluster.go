@@ -51,10 +51,10 @@ func (b *Broker) Cluster() wire.ClusterDescription {
 		if !ok {
 			continue
 		}
-		report := b.reportOf(r.ID)
+		concerns := b.concernsOf(r.ID)
 		described.Brokers = append(described.Brokers, wire.ClusterBroker{
 			Broker: one, ClusterAddress: r.ClusterAddress, Epoch: r.Epoch, Incarnation: r.Incarnation, Standing: standingOf(image, &r),
-			Troubles: report.Troubles, Warnings: report.Warnings,
+			Troubles: concerns.Troubles().Sentences(), Warnings: concerns.Warnings().Sentences(), Concerns: concerns,
 		})
 	}
 	return described
@@ -231,37 +231,35 @@ func (b *Broker) RotateGossipKey(ctx context.Context, req wire.RotateGossipKey) 
 	return b.gossipKeys.Rotate(ctx, req)
 }
 
-// reportOf returns the problems and warnings of a broker, as far as this broker knows them. Brokers send their reports only to the controller. A former
-// controller keeps the reports that it has received as the controller.
-func (b *Broker) reportOf(id wire.BrokerID) controller.Report {
+// concernsOf returns the concerns of a broker, as far as this broker knows them. Brokers send their concerns only to the controller. A former
+// controller keeps those that it has received as the controller.
+func (b *Broker) concernsOf(id wire.BrokerID) wire.Concerns {
 	if id == b.cfg.ID {
-		report := controller.Report{Troubles: b.disks.Troubles(), Warnings: b.warnings()}
+		concerns := b.disks.Troubles()
 		if alarm := b.twins.Alarm(); alarm != nil { // every broker has it, so heartbeats leave it out
-			report.Warnings = slices.Insert(report.Warnings, 0, wire.Sentence(alarm))
+			concerns = append(concerns, wire.NewConcern(wire.ConcernTwin, wire.Sentence(alarm)))
 		}
-		return report
+		return append(concerns, b.warnings()...)
 	}
-	var report controller.Report
+	var reported wire.Concerns
 	if known := b.reports.Load(); known != nil {
-		report = (*known)[id]
+		reported = (*known)[id]
 		if _, linked := b.sys.Peers.Incarnation(id); !linked { // a broker that has ended will not recover by itself
-			report.Troubles = slices.DeleteFunc(slices.Clone(report.Troubles), wire.IsHang)
+			reported = slices.DeleteFunc(slices.Clone(reported), func(c wire.Concern) bool { return c.Kind == wire.ConcernDiskHangs })
 		}
 	}
-	report.Warnings = slices.Concat(b.controller.Warnings(id), report.Warnings) // a broker with a short log sends no heartbeats
-	return report
+	// A broker with a short log sends no heartbeats.
+	return slices.Concat(reported.Troubles(), b.controller.Warnings(id), reported.Warnings())
 }
 
 // warnings returns what an operator should know about this broker, although the broker works.
-func (b *Broker) warnings() []string {
+func (b *Broker) warnings() wire.Concerns {
 	warnings := slices.Concat(b.MetadataWarnings(), b.cfg.Warnings(), b.mirrors.Warnings(), b.twins.Warnings())
 	if loss := b.lossWarning.Load(); loss != nil {
 		warnings = append(warnings, *loss)
 	}
-	for _, stored := range []*string{b.tierWarning.Load(), b.holdWarning.Load()} {
-		if stored != nil && *stored != "" {
-			warnings = append(warnings, *stored)
-		}
+	if renewed := b.renewedWarnings.Load(); renewed != nil {
+		warnings = append(warnings, *renewed...)
 	}
 	return warnings
 }
@@ -270,14 +268,13 @@ func (b *Broker) warnings() []string {
 // so it takes the stored warnings.
 func (b *Broker) renewWarnings() {
 	b.sys.Every(wire.SampleTime, func() {
-		tiers, hold := b.tiers.Warning(), b.backups.HoldWarning()
-		b.tierWarning.Store(&tiers)
-		b.holdWarning.Store(&hold)
+		renewed := slices.Concat(b.tiers.Warnings(), b.backups.HoldWarnings())
+		b.renewedWarnings.Store(&renewed)
 	})
 }
 
-// MetadataWarnings returns whether this broker's metadata log lacks entries or votes, or did so recently, in sentences.
-func (b *Broker) MetadataWarnings() []string { return b.controller.Warnings(b.cfg.ID) }
+// MetadataWarnings returns whether this broker's metadata log lacks entries or votes, or did so recently.
+func (b *Broker) MetadataWarnings() wire.Concerns { return b.controller.Warnings(b.cfg.ID) }
 
 // KillActor makes an actor of any broker panic, if the configuration of that broker allows it.
 func (b *Broker) KillActor(ctx context.Context, on wire.BrokerID, q *wire.KillActor) error {

@@ -210,10 +210,12 @@ func TestKilledActorIsReplaced(t *testing.T) {
 	})
 }
 
+var openPort = wire.Concerns{wire.NewConcern(wire.ConcernOpenAccess, "a port is open")}
+
 func TestClusterWithWarningsIsHealthy(t *testing.T) {
 	quorum := wire.Quorum{Leader: 1, Voters: []wire.QuorumMember{{Broker: 1}}}
 	h := healthOf(metadata.NewImage().Local(1, nil), &wire.ClusterDescription{
-		Quorum: quorum, Brokers: []wire.ClusterBroker{{Broker: wire.Broker{ID: 2}, Standing: wire.BrokerOnline, Warnings: []string{"a port is open"}}},
+		Quorum: quorum, Brokers: []wire.ClusterBroker{{Broker: wire.Broker{ID: 2}, Standing: wire.BrokerOnline, Concerns: openPort}},
 	})
 	if last := len(h.Reasons) - 1; !h.Healthy || last < 0 || h.Reasons[last] != "broker 2: a port is open" {
 		t.Errorf("health with a warning = %+v, want a healthy cluster and the warning as the last reason", h)
@@ -243,7 +245,7 @@ func TestFencedBrokerWithoutReplicasIsOnlyAWarning(t *testing.T) {
 	register(2, true)
 	quorum := wire.Quorum{Leader: 1, Voters: []wire.QuorumMember{{Broker: 1}}}
 	h := healthOf(image.Local(1, nil), &wire.ClusterDescription{
-		Quorum: quorum, Brokers: []wire.ClusterBroker{{Broker: wire.Broker{ID: 1}, Standing: wire.BrokerOnline, Warnings: []string{"a port is open"}}},
+		Quorum: quorum, Brokers: []wire.ClusterBroker{{Broker: wire.Broker{ID: 1}, Standing: wire.BrokerOnline, Concerns: openPort}},
 	})
 	if n := len(h.Reasons); !h.Healthy || n < 2 || !strings.HasPrefix(h.Reasons[n-2], "broker 2 is fenced") {
 		t.Errorf("health with a fenced broker without replicas = %+v, want a healthy cluster with a warning", h)
@@ -254,7 +256,7 @@ func TestEveryBrokerKnowsWarningsOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := startTuned(t, 3, func(cfg *Config) {
 			if cfg.ID == 3 {
-				cfg.Warnings = func() []string { return []string{"a port is open"} }
+				cfg.Warnings = func() wire.Concerns { return openPort }
 			}
 		})
 		defer cl.end()
@@ -268,10 +270,8 @@ func TestEveryBrokerKnowsWarningsOfOthers(t *testing.T) {
 }
 
 func TestWarningsAreListedWhenReasonsHaveNoRoom(t *testing.T) {
-	broker := wire.ClusterBroker{
-		Troubles: slices.Repeat([]string{"a disk is full"}, maxReasons+1),
-		Warnings: slices.Repeat([]string{"a port is open"}, maxReasons+2),
-	}
+	fullDisk := wire.Concerns{wire.NewConcern(wire.ConcernDiskFull, "a disk is full")}
+	broker := wire.ClusterBroker{Concerns: slices.Concat(slices.Repeat(fullDisk, maxReasons+1), slices.Repeat(openPort, maxReasons+2))}
 	h := healthOf(metadata.NewImage().Local(1, nil), &wire.ClusterDescription{
 		Quorum:  wire.Quorum{Leader: 1, Voters: []wire.QuorumMember{{Broker: 1}, {Broker: 2}, {Broker: 3}}},
 		Brokers: []wire.ClusterBroker{broker},

@@ -44,11 +44,11 @@ func TestOldRecordsAndOffsetsExpireOnlyAfterHold(t *testing.T) {
 		drill.kill(1)
 		drill.start(1)
 		if time.Sleep(20 * time.Second); len(drill.any().warnings()) > 0 {
-			t.Errorf("warnings with a half empty disk = %q, want none", drill.any().warnings())
+			t.Errorf("warnings with a half empty disk = %q, want none", drill.any().warnings().Sentences())
 		}
 		drill.any().disk.SetFree(1 << 20)
 		time.Sleep(20 * time.Second)
-		expectSaid(t, drill.any().warnings(), "end the hold")
+		expectSaid(t, drill.any().warnings().Sentences(), "end the hold")
 		drill.expectVisible("orders", "0[ 0:a ]1")
 		drill.coordinator("readers").expectCommitted("readers", "orders", 1)
 

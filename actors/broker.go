@@ -64,13 +64,12 @@ type Broker struct {
 	gossipKeys   *controller.KeyRotation
 
 	quorum           atomic.Pointer[wire.Quorum]
-	uncleanElections atomic.Int64           // in the cluster, since this process has started
-	lossWarning      atomic.Pointer[string] // see replica.HostConfig
-	tierWarning      atomic.Pointer[string] // see renewWarnings
-	holdWarning      atomic.Pointer[string] // likewise
-	ignoredKeys      wire.LogLimit          // limits the log lines about keys without effect
+	uncleanElections atomic.Int64                  // in the cluster, since this process has started
+	lossWarning      atomic.Pointer[wire.Concern]  // see replica.HostConfig
+	renewedWarnings  atomic.Pointer[wire.Concerns] // see renewWarnings
+	ignoredKeys      wire.LogLimit                 // limits the log lines about keys without effect
 	// Broker.reports has the last report of each broker. This broker receives reports only while it is the controller.
-	reports atomic.Pointer[map[wire.BrokerID]controller.Report]
+	reports atomic.Pointer[map[wire.BrokerID]wire.Concerns]
 
 	stopping sync.Once
 	ended    chan struct{} // closed when Stop has finished
@@ -102,7 +101,7 @@ type Config struct {
 	Offline []string
 	// Warnings returns problems that do not stop the broker, but that an operator should fix, such as open ports.
 	// ClusterHealth shows the warnings.
-	Warnings func() []string
+	Warnings func() wire.Concerns
 	// Host describes the machine of this broker for operators.
 	Host    func() wire.HostReport
 	Version string // version of Troupe, for the files about panics
@@ -117,7 +116,7 @@ type Config struct {
 // DefaultConfig returns the default configuration. The caller must set at least ID, Incarnation and Registration.
 func DefaultConfig() Config {
 	return Config{
-		Warnings: func() []string { return nil }, Host: func() wire.HostReport { return wire.HostReport{} },
+		Warnings: func() wire.Concerns { return nil }, Host: func() wire.HostReport { return wire.HostReport{} },
 		AutoCreateTopics: true, PartitionBytesInFlight: 64 << 20, RetentionInterval: 30 * time.Second, MaxLag: 10 * time.Second,
 	}
 }

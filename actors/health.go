@@ -69,7 +69,7 @@ func healthOf(image *metadata.Local, described *wire.ClusterDescription) wire.Cl
 	}
 	for i := range described.Brokers {
 		h.checkReachable(&described.Brokers[i], image.Self)
-		for _, warning := range described.Brokers[i].Warnings {
+		for _, warning := range described.Brokers[i].Concerns.Warnings().Sentences() {
 			h.warn("broker %d: %s", described.Brokers[i].ID, warning)
 		}
 	}
@@ -186,10 +186,10 @@ func (h *health) checkReachable(b *wire.ClusterBroker, self wire.BrokerID) {
 
 // addTroubles adds a reason for each problem that a broker has reported, such as a full disk.
 func (h *health) addTroubles(b *wire.ClusterBroker) {
-	for _, trouble := range b.Troubles {
+	for _, trouble := range b.Concerns.Troubles() {
 		h.Healthy = false
-		h.add(becauseOfBrokers, "broker %d: %s", b.ID, trouble)
-		h.advise(becauseOfBrokers, "%s", wire.DiskAdvice(b.ID, trouble))
+		h.add(becauseOfBrokers, "broker %d: %s", b.ID, trouble.Sentence())
+		h.advise(becauseOfBrokers, "%s", explain.TroubleAdvice(b.ID, trouble.Kind))
 	}
 }
 

@@ -246,8 +246,8 @@ func TestEmptyMountPointGetsNoRecords(t *testing.T) {
 		for _, key := range b.keys("") {
 			hidden[key] = b.bucket.Remove(key)
 		}
-		if f, _ := b.fetch(readCommitted(b.orders, 0)); f.Err == nil || !strings.Contains(b.lead().tiers.Warning(), "download") {
-			t.Errorf("fetch = %v with the warning %q, want an error and a warning", f.Err, b.lead().tiers.Warning())
+		if f, _ := b.fetch(readCommitted(b.orders, 0)); f.Err == nil || !strings.Contains(strings.Join(b.lead().tiers.Warnings().Sentences(), ""), "download") {
+			t.Errorf("fetch = %v with the warning %q, want an error and a warning", f.Err, b.lead().tiers.Warnings().Sentences())
 		}
 		b.orders, b.name = b.any().topic("jobs", 1), "jobs"
 		b.enable()

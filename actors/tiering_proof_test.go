@@ -95,7 +95,7 @@ func (b *tierBed) awaitWarning(text string) {
 
 func (b *tierBed) awaitNoWarning() {
 	b.t.Helper()
-	b.awaitAtMost(time.Minute, "the warning has ended", func() bool { time.Sleep(time.Second); return !b.warns(wire.TierWarningPrefix) })
+	b.awaitAtMost(time.Minute, "the warning has ended", func() bool { time.Sleep(time.Second); return !b.warns("tiered storage: ") })
 }
 
 func (b *tierBed) awaitProblem(text string) {

@@ -88,6 +88,8 @@ type ClusterBroker struct {
 	Standing       BrokerStanding
 	Troubles       []string // problems of the broker, in sentences, such as a full disk
 	Warnings       []string // what an operator should change although the broker works, in sentences, such as open ports
+	// Concerns has the troubles and the warnings with their kinds and remedies. Programs should use it instead of the sentences.
+	Concerns Concerns
 }
 
 // ClusterDescription describes a cluster for operators.

@@ -79,6 +79,22 @@ func (b *ClusterBroker) fields(c *codec) {
 	if c.more() {
 		c.strings(&b.Warnings)
 	}
+	c.concerns(&b.Concerns, b.Troubles, b.Warnings)
+}
+
+// concerns is for the concerns of a broker. Older versions send only the sentences, from which a reader makes the concerns.
+func (c *codec) concerns(concerns *Concerns, troubles, warnings []string) {
+	if c.more() {
+		listOrNil(c, (*[]Concern)(concerns))
+	} else {
+		*concerns = ClassifySentences(troubles, warnings)
+	}
+}
+
+func (m *Concern) fields(c *codec) {
+	text(c, &m.Kind)
+	number(c, &m.Severity)
+	text(c, &m.Subject, &m.Problem, &m.Advice, &m.Mend)
 }
 
 func (e *Endpoint) fields(c *codec) {

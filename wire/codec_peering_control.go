@@ -57,6 +57,7 @@ func (m *Heartbeat) fields(c *codec) {
 	if c.more() {
 		c.message(&m.Disks)
 	}
+	c.concerns(&m.Concerns, m.Troubles, m.Warnings)
 }
 
 func (m *HeartbeatReply) fields(c *codec) {

@@ -33,7 +33,7 @@ func peerSamples() map[string]PeerMessage {
 		"rejected proposal": &Proposed{Sender: someSender, ID: 1, Err: refused, Reply: []byte("why")},
 		"fetch metadata":    &FetchMetadata{Sender: someSender, ID: 1, Index: 2, MaxWaitMillis: 500},
 		"metadata fetched":  &MetadataFetched{Sender: someSender, ID: 1, Err: refused, Controller: NoBroker, First: 2, Snapshot: true, Data: []byte("entries")},
-		"heartbeat":         &Heartbeat{Sender: someSender, ID: 1, Incarnation: 2, Applied: 3, DiskHealthy: true, ShuttingDown: true, Troubles: []string{"full", "slow"}, Warnings: []string{"open"}, Session: 9 * time.Second, Disks: DiskTimes{time.Minute, time.Second, time.Millisecond}},
+		"heartbeat":         &Heartbeat{Sender: someSender, ID: 1, Incarnation: 2, Applied: 3, DiskHealthy: true, ShuttingDown: true, Troubles: []string{"full", "slow"}, Warnings: []string{"open"}, Session: 9 * time.Second, Disks: DiskTimes{time.Minute, time.Second, time.Millisecond}, Concerns: Concerns{{Kind: ConcernSetting, Severity: SeverityUrgent, Subject: "key", Problem: "bad", Advice: "act", Mend: "mend"}}},
 		"heartbeat reply":   &HeartbeatReply{Sender: someSender, ID: 1, Err: StaleBrokerEpoch, Controller: 2, Fenced: true, MayStop: true, Applied: 7, PeerDisks: DiskTimes{time.Minute, time.Second, time.Millisecond}},
 		"hint":              &Hint{Sender: someSender, Broker: 2, Incarnation: 3, Refused: true, Failed: true},
 		"watch":             &Watch{},

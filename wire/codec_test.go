@@ -79,6 +79,7 @@ func samples() map[string]Message {
 					Endpoints: []Endpoint{{Listener: "OUTSIDE", Protocol: ProtocolSSL, Host: "b1.example.com", Port: 9093}},
 				},
 				ClusterAddress: "localhost:7946", Epoch: 1 << 50, Incarnation: 1<<64 - 1, Standing: BrokerFenced, Troubles: []string{"full", "slow"}, Warnings: []string{"open"},
+				Concerns: Concerns{{Kind: ConcernSetting, Severity: SeverityUrgent, Subject: "key", Problem: "bad", Advice: "act", Mend: "mend"}},
 			}},
 			Quorum: Quorum{
 				Leader: 1, Term: 4, Committed: 77,

@@ -28,8 +28,9 @@
 //	               share_reader.go: fetching and acknowledging records; share_progress.go: lag
 //	transactions   transactions.go: requests to the coordinator of a transactional id
 //	schemas        schemas.go: requests to the built-in schema registry
-//	reports        report.go: traffic, disks, topics and groups; disk_growth.go, disk_advice.go: when a disk is full,
-//	               and how to repair it; explain.go: why a partition has a problem, or a group is behind; browse.go:
+//	reports        report.go: traffic, disks, topics and groups; disk_growth.go: when a disk is full;
+//	               concern.go: what an operator should know about a broker; concern_sentences.go: the same from older brokers;
+//	               explain.go: why a partition has a problem, or a group is behind; browse.go:
 //	               records that the console shows; events.go: failures, elections and rebalances; figures.go: the
 //	               values of metrics; actors.go: the actors of each broker; trend.go: the last hour of a topic or group
 //	listeners      backend.go: what a broker does for the clients of all protocols; hosts.go: addresses of clients;
@@ -37,7 +38,7 @@
 //	               log_limit.go: a limit on repeated log lines; unread.go: putting back the first bytes of a
 //	               connection; sendfile_linux.go, sendfile_other.go: sending records from their file
 //	other brokers  peering.go: messages on links; hello.go: messages between brokers that have no link yet;
-//	               sizes.go: the sizes of disks and logs, for the planner; missing_link.go, relay.go: brokers without a link
+//	               sizes.go: the sizes of disks and logs, for the planner; relay.go: brokers without a link
 //	encoding       kinds.go: the kinds of native requests, and the ranges of kinds; kind_names.go: their names,
 //	               generated; codec.go: AppendMessage and Parse; codec_frame.go: frames; codec_fields.go: fields and
 //	               lists; one more codec_*.go for each family of messages
@@ -48,7 +49,8 @@
 // Messages are immutable once sent: the receiver may keep a message, and the sender must not
 // change it. Some messages lend memory (a Buffer, Records). The comments of these messages say which side releases the memory.
 //
-// Each term has one meaning in the whole project. If Kafka has a term for something, the project uses Kafka's term.
+// Each term has one meaning in the whole project, unless its entry names another. If Kafka has a term for something, the
+// project uses Kafka's term.
 //
 //	broker, BrokerID            a server process; its incarnation is one run of that process
 //	replica                     one broker's copy of a partition. A complete replica has all committed records
@@ -97,6 +99,11 @@
 //	syncer, truncator, keeper,  the goroutines of a log directory. The syncer fsyncs logs, and the truncator truncates them.
 //	cleaner, scrubber           The keeper writes indexes and checkpoints, and removes files. The cleaner compacts logs. The
 //	                            scrubber verifies all checksums, to find damage on the disk
+//	journal                     a file of a log directory with a second copy of recent small appends, so that one fsync makes the
+//	                            appends of many logs durable. It is replayed only after a crash
+//	short                       of a replica or a metadata log: it may lack what it had confirmed, because its files were damaged,
+//	                            removed or replaced by older ones
+//	stray                       a log, or a file of a journal, that a broker has set aside. The broker never opens or deletes it
 //	truncate                    remove the end of a log
 //	reset                       remove all records of a log, which then starts at another offset
 //	fence                       refuse messages of an older epoch or incarnation; a fenced broker leads no partition
@@ -104,6 +111,22 @@
 //	validation                  checks of input from clients and other brokers
 //	group, generation, member, member epoch
 //	                            as in Kafka
+//	stale name                  the host name of a broker in the first 35 seconds at a new IP address or in a new pod, while caches
+//	                            of the DNS may have the old address. A stale image is something else: it lags behind the controller's
+//	head                        the state of a partition's tier in the metadata: the range of offsets in the store, and the manifest
+//	                            that names their objects. The head of a journal is something else: the place of its next write
+//	twin                        another running cluster with the same id, made from copies of disks, that uses the same store
+//	claim                       an object that each new controller puts into a store, so that twins notice each other. The type Claim
+//	                            is something else: memory that a request has taken from a budget. So is the claim in a Hello: the
+//	                            broker id that a cluster expects at an address
+//	hold                        after a restore: the time in which restored records, tombstones and offsets do not expire by time.
+//	                            Before a promotion: the state of mirrored topics in which producers retry instead of failing
+//	steward                     the goroutine on the controller's broker that copies all but the records for one mirror, such as
+//	                            topics, settings and the offsets of groups
+//	mark                        of a mirror: an offset and a time. A log that reaches the offset has all that the source had at that
+//	                            time. Of a journal: a note that a replay must ignore the earlier entries of one log
+//	concern                     something about a broker that an operator should know, with a kind and a remedy. A trouble is a
+//	                            concern that makes the cluster unhealthy, and a warning is any other one
 //	gossip key                  a secret with which brokers encrypt gossip (--cluster-key-file). Gossip is the exchange of
 //	                            messages through which brokers find each other and detect failures
 //	chaos token                 a secret that tests send to a broker to stop or crash its actors (--chaos-token-file)

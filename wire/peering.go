@@ -236,11 +236,13 @@ type Heartbeat struct {
 	Applied      uint64   // index of the last entry of the metadata log that the broker has applied
 	DiskHealthy  bool     // every log directory that is not offline has recently completed an fsync, or all brokers' disks are stuck
 	ShuttingDown bool     // other brokers should take over the broker's leaderships, because the broker will stop or has a full disk
-	Troubles     []string // problems of the broker for ClusterHealth, in sentences, such as a full disk
-	Warnings     []string // what an operator should change although the broker works, in sentences, such as unprotected ports
+	Troubles     []string // sentences of the troubles in Concerns, for a controller with an older version
+	Warnings     []string // sentences of the other Concerns, likewise
 	// Session is the broker's session timeout, which its lease does not outlast. It is 0 if the broker has an older version.
 	Session time.Duration
 	Disks   DiskTimes // the worst values of the broker's disks; zero if the broker has an older version
+
+	Concerns Concerns // for ClusterBroker and ClusterHealth
 }
 
 // DiskTimes says how quickly a disk works.

@@ -30,10 +30,6 @@ type MetadataPosition struct {
 	Voters                   []QuorumMember // according to the committed entries; without Match and Silent
 }
 
-// ShortMetadataPrefix begins each element of ClusterBroker.Warnings that is about a metadata log that has lost entries or
-// votes.
-const ShortMetadataPrefix = "its metadata log "
-
 // VoterSilence is the time without a message after which the controller counts a voter as failed. It equals the session
 // timeout of brokers.
 const VoterSilence = 3 * time.Second

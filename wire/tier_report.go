@@ -27,9 +27,6 @@ func (s TierStall) Text() string {
 	}
 }
 
-// TierWarningPrefix begins a broker's warning about tiered storage. The warning ends with a semicolon, "see" and a command.
-const TierWarningPrefix = "tiered storage: "
-
 // TierTotals sums up tiered partitions.
 type TierTotals struct {
 	RemoteBytes int64

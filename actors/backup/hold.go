@@ -43,11 +43,11 @@ func (b *Backups) releaseHolds(ctx context.Context) {
 	b.Sys.Pause(ctx, checkInterval) // the director starts this job again if a hold is still due
 }
 
-// HoldWarning returns a sentence for the health of the cluster if a hold may fill a disk of this broker, or "". It may wait for the disks.
-func (b *Backups) HoldWarning() (warning string) {
+// HoldWarnings returns one warning for the health of the cluster if a hold may fill a disk of this broker. It may wait for the disks.
+func (b *Backups) HoldWarnings() wire.Concerns {
 	image := b.Sys.Image.Load()
 	if !image.HasHolds() {
-		return ""
+		return nil
 	}
 	held := make(map[*storage.Dir]int64)
 	b.Partitions.Each(func(p *replica.Partition) bool {
@@ -57,11 +57,15 @@ func (b *Backups) HoldWarning() (warning string) {
 		}
 		return true
 	})
+	warning := ""
 	for dir, bytes := range held {
 		if _, size, free := dir.Disk(); bytes > 0 && backup.HoldMayFill(size, free, dir.ReserveBytes()) {
 			warning = max(warning, fmt.Sprintf("the disk of %s has %s free, and the hold after a restore keeps topics with %s there from expiring: "+
 				"add space, or end the hold with %s", dir.Path(), amount.Size(free), amount.Size(bytes), endHold))
 		}
 	}
-	return warning
+	if warning == "" {
+		return nil
+	}
+	return wire.Concerns{wire.NewConcern(wire.ConcernHold, warning)}
 }

@@ -138,7 +138,7 @@ type controllerConfig struct {
 	peers        *system.Peers                                    // other brokers; nil if the broker runs alone
 	post         func(to wire.BrokerID, m wire.PeerMessage) error // sends to the controller actor of another broker
 	quorum       *atomic.Pointer[wire.Quorum]                     // published voters, for other parts of this broker; or nil
-	reports      *atomic.Pointer[map[wire.BrokerID]Report]        // problems and warnings of each broker, from its last heartbeat
+	reports      *atomic.Pointer[map[wire.BrokerID]wire.Concerns] // concerns of each broker, from its last heartbeat
 	known        *metadata.Image                                  // last image of the previous controller actor, or nil
 	replaceKnown bool                                             // known may have changes that the cluster never had, so no entry may be applied to it
 	positions    *positions                                       // how far the logs of this broker and of other brokers have reached

@@ -11,6 +11,7 @@ import (
 	"github.com/troupe-mq/troupe/cluster/metadata"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // Disks monitors the log directories of a broker, for its heartbeats. A disk that hangs returns no error. So Disks
@@ -60,22 +61,25 @@ func (d *Disks) full() bool {
 }
 
 // Troubles describes the problems of the disks for operators.
-func (d *Disks) Troubles() (troubles []string) {
+func (d *Disks) Troubles() (troubles wire.Concerns) {
+	add := func(kind wire.ConcernKind, format string, args ...any) {
+		troubles = append(troubles, wire.NewConcern(kind, fmt.Sprintf(format, args...)))
+	}
 	for _, path := range d.offline {
-		troubles = append(troubles, fmt.Sprintf("log directory %.200s is offline: its disk is not mounted", path))
+		add(wire.ConcernDiskOffline, "log directory %.200s is offline: its disk is not mounted", path)
 	}
 	for _, dir := range d.dirs {
 		mean, slow := dir.SyncTime()
 		overdue, hangs := dir.Overdue()
 		switch {
 		case dir.Err() != nil:
-			troubles = append(troubles, fmt.Sprintf("log directory %.200s is offline: %.200v", dir.Path(), dir.Err()))
+			add(wire.ConcernDiskOffline, "log directory %.200s is offline: %.200v", dir.Path(), dir.Err())
 		case hangs:
-			troubles = append(troubles, fmt.Sprintf("the disk of log directory %.200s hangs: %s", dir.Path(), overdue.Complaint()))
+			add(wire.ConcernDiskHangs, "the disk of log directory %.200s hangs: %s", dir.Path(), overdue.Complaint())
 		case !dir.Writable():
-			troubles = append(troubles, fmt.Sprintf("the disk of log directory %.200s is full: it takes no more records until space is freed", dir.Path()))
+			add(wire.ConcernDiskFull, "the disk of log directory %.200s is full: it takes no more records until space is freed", dir.Path())
 		case slow:
-			troubles = append(troubles, fmt.Sprintf("the disk of log directory %.200s is slow: a sync takes %v", dir.Path(), mean.Round(100*time.Millisecond)))
+			add(wire.ConcernDiskSlow, "the disk of log directory %.200s is slow: a sync takes %v", dir.Path(), mean.Round(100*time.Millisecond))
 		}
 	}
 	return troubles[:min(len(troubles), maxTroubles)]

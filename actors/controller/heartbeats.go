@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +31,7 @@ type membershipActor struct {
 	recovered  *atomic.Bool             // this broker has opened its logs (Membership.Recovered)
 	leaseEnded func()                   // called when the lease has expired
 	sent       *metadata.RegisterBroker // the registration that this broker has sent
-	warnings   func() []string          // for ClusterHealth
+	warnings   func() wire.Concerns     // for ClusterHealth
 	timers     *scheduler.TimerScheduler
 	cancel     scheduler.CancelFunc // cancels the next memberTick
 
@@ -139,10 +140,12 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	m.noteStaleness()
 	m.completeRegistration(&registration)
 	m.id++
+	concerns := slices.Concat(m.disks.Troubles(), m.links.warnings(image, m.sys.Now()), m.warnings())
 	beat := &wire.Heartbeat{
 		Sender: m.sys.Self, ID: m.id, Incarnation: m.sys.Incarnation,
 		ShuttingDown: m.left || m.full && !registration.Fenced,
-		Troubles:     m.disks.Troubles(), Warnings: append(m.links.warnings(image, m.sys.Now()), m.warnings()...), Session: m.lease.Session,
+		Session:      m.lease.Session,
+		Troubles:     concerns.Troubles().Sentences(), Warnings: concerns.Warnings().Sentences(), Concerns: concerns,
 	}
 	m.judgeDisks(beat)
 	m.reportSlowDisks(&registration)

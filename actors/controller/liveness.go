@@ -157,23 +157,21 @@ func (c *controller) oversee(ctx actor.Context) {
 	c.doChores(ctx, now)
 }
 
-// Report is what a broker says about itself in its heartbeats, for wire.ClusterHealth.
-type Report struct{ Troubles, Warnings []string }
-
 // noteReport publishes what a broker has reported. Other goroutines read the published map, so each change publishes a
 // new one.
 func (c *controller) noteReport(msg *wire.Heartbeat) {
-	var known map[wire.BrokerID]Report
+	var known map[wire.BrokerID]wire.Concerns
 	if last := c.cfg.reports.Load(); last != nil {
 		known = *last
 	}
-	report := Report{msg.Troubles[:min(len(msg.Troubles), maxTroubles)], msg.Warnings[:min(len(msg.Warnings), maxTroubles)]}
-	if last := known[msg.Sender]; slices.Equal(last.Troubles, report.Troubles) && slices.Equal(last.Warnings, report.Warnings) {
+	troubles, warnings := msg.Concerns.Troubles(), msg.Concerns.Warnings()
+	report := slices.Concat(troubles[:min(len(troubles), maxTroubles)], warnings[:min(len(warnings), maxTroubles)])
+	if slices.Equal(known[msg.Sender], report) {
 		return
 	}
 	next := maps.Clone(known)
 	if next == nil {
-		next = make(map[wire.BrokerID]Report)
+		next = make(map[wire.BrokerID]wire.Concerns)
 	}
 	next[msg.Sender] = report
 	c.cfg.reports.Store(&next)

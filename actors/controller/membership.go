@@ -45,7 +45,7 @@ func NewMembership(sys *system.System) *Membership {
 // Start starts the heartbeats and the probes of the disks, unless the broker runs alone. It makes the membershipActor
 // call leaseEnded each time that the lease has expired. The parameter "registration" is the command with which this broker
 // registers at its start. The function warnings returns the warnings for ClusterHealth.
-func (m *Membership) Start(client *Client, disks *Disks, registration *metadata.RegisterBroker, warnings func() []string, leaseEnded func()) (err error) {
+func (m *Membership) Start(client *Client, disks *Disks, registration *metadata.RegisterBroker, warnings func() wire.Concerns, leaseEnded func()) (err error) {
 	sys := m.sys
 	if sys.Peers == nil {
 		return nil

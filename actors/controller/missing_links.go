@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/metadata"
@@ -16,7 +17,7 @@ type missingLinks struct {
 }
 
 // warnings returns a warning if links have been missing for linkPatience.
-func (l *missingLinks) warnings(image *metadata.Local, now time.Time) []string {
+func (l *missingLinks) warnings(image *metadata.Local, now time.Time) wire.Concerns {
 	unlinked := image.Unlinked()
 	switch {
 	case len(unlinked) == 0:
@@ -24,7 +25,9 @@ func (l *missingLinks) warnings(image *metadata.Local, now time.Time) []string {
 	case l.since.IsZero():
 		l.since = now
 	case now.Sub(l.since) >= linkPatience:
-		return []string{wire.MissingLinkWarning(unlinked[0])}
+		problem := fmt.Sprintf("it has no link to broker %d, although both run: "+
+			"check the network and the firewalls between their cluster ports", unlinked[0])
+		return wire.Concerns{wire.NewConcern(wire.ConcernMissingLink, problem)}
 	}
 	return nil
 }

@@ -66,8 +66,8 @@ type SupervisorConfig struct {
 	Static    map[string]string // configuration of this broker from flags and files
 	// Registration is the command with which this broker registers. Its raft id may be out of date.
 	Registration metadata.RegisterBroker
-	Quorum       *atomic.Pointer[wire.Quorum]              // published voters, for other parts of this broker
-	Reports      *atomic.Pointer[map[wire.BrokerID]Report] // problems and warnings of each broker, from its last heartbeat
+	Quorum       *atomic.Pointer[wire.Quorum]                     // published voters, for other parts of this broker
+	Reports      *atomic.Pointer[map[wire.BrokerID]wire.Concerns] // concerns of each broker, from its last heartbeat
 }
 
 // controllerTick ends the pause before the supervisor starts a new controller actor.

@@ -21,8 +21,8 @@ type otherControllerFound struct{}
 
 // repairNote says for operators that this broker's metadata log is short, or has been short.
 type repairNote struct {
-	text  string
-	until time.Time // when the note expires; zero while the log is short
+	warning wire.Concern
+	until   time.Time // when the note expires; zero while the log is short
 }
 
 const (
@@ -34,27 +34,35 @@ const (
 	copyFirst = time.Second
 	// repairNoteTime is how long the health of the cluster shows that a log was short.
 	repairNoteTime = time.Hour
-
-	shortNote = wire.ShortMetadataPrefix + "has lost entries or votes, so the broker does not vote until it has copied them: " +
-		"start all other voters; if they are lost permanently, see troupe cluster recover --help"
-	repairedNote = wire.ShortMetadataPrefix + "was older than the broker had confirmed, or differed from that of the controller, " +
-		"and was replaced: check whether a disk was restored, or files were removed"
 )
+
+var (
+	shortNote = metadataWarning("its metadata log has lost entries or votes, so the broker does not vote until it has copied them",
+		"start all other voters; if they are lost permanently, see troupe cluster recover --help")
+	repairedNote = metadataWarning("its metadata log was older than the broker had confirmed, or differed from that of the controller, and was replaced",
+		"check whether a disk was restored, or files were removed")
+)
+
+func metadataWarning(problem, advice string) wire.Concern {
+	c := wire.NewConcern(wire.ConcernShortMetadata, problem)
+	c.Advice = advice
+	return c
+}
 
 // ErrOutdatedMetadata ends a broker that has used metadata which the cluster does not have. At its next start, the broker
 // copies the metadata log of the cluster.
 var ErrOutdatedMetadata = errors.New("this broker has used an outdated metadata log, and must be started again")
 
 // Warnings returns what this broker knows about a short metadata log of the given broker. Any goroutine may call it.
-func (s *Supervisor) Warnings(id wire.BrokerID) []string {
+func (s *Supervisor) Warnings(id wire.BrokerID) wire.Concerns {
 	if id != s.Sys.Self {
 		if s.positions.isShort(id) {
-			return []string{shortNote}
+			return wire.Concerns{shortNote}
 		}
 		return nil
 	}
 	if note := s.note.Load(); note != nil && (note.until.IsZero() || s.Sys.Now().Before(note.until)) {
-		return []string{note.text}
+		return wire.Concerns{note.warning}
 	}
 	return nil
 }
@@ -69,12 +77,12 @@ func (s *Supervisor) repair(ctx actor.Context) bool {
 	case errors.As(s.last, &short):
 		s.Sys.Logger.Error("metadata log is short; this broker does not vote until it has copied the log of the other voters", "err", short)
 		if !short.outdated || s.dropImage(short) {
-			s.note.Store(&repairNote{text: shortNote})
+			s.note.Store(&repairNote{warning: shortNote})
 			s.startCopier(ctx, short)
 		}
 	case errors.Is(s.last, errDiverged):
 		if s.dropImage(s.last) {
-			s.note.Store(&repairNote{text: shortNote})
+			s.note.Store(&repairNote{warning: shortNote})
 			s.findOtherController(ctx, 0)
 		}
 	default:
@@ -123,7 +131,7 @@ func (s *Supervisor) onLogCopied(ctx actor.Context, msg *logCopied) {
 
 func (s *Supervisor) noteRepair() {
 	if s.note.Load() != nil {
-		s.note.Store(&repairNote{text: repairedNote, until: s.Sys.Now().Add(repairNoteTime)})
+		s.note.Store(&repairNote{warning: repairedNote, until: s.Sys.Now().Add(repairNoteTime)})
 	}
 }
 

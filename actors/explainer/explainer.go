@@ -206,7 +206,7 @@ func (e *Explainer) Partition(ctx context.Context, name string, number int32) (w
 	for i := range rules.Brokers {
 		b := &rules.Brokers[i]
 		if at := slices.IndexFunc(report.Cluster.Brokers, func(known wire.ClusterBroker) bool { return known.ID == b.ID }); at >= 0 {
-			b.Troubles = report.Cluster.Brokers[at].Troubles
+			b.Concerns = slices.Concat(b.Concerns.Of(wire.ConcernShortMetadata), report.Cluster.Brokers[at].Concerns)
 		}
 	}
 	// Ask only brokers that have sent a report: the others would probably not answer this request, either.

@@ -124,18 +124,22 @@ func (ms *Mirrors) watch(ctx context.Context) {
 // broker knows any. The caller must not change the result.
 func (ms *Mirrors) Known() wire.MirrorList { return *ms.known.Load() }
 
-// Warnings returns a line for each mirror that needs an operator. It never waits.
-func (ms *Mirrors) Warnings() (warnings []string) {
+// Warnings returns a warning for each mirror that needs an operator. It never waits.
+func (ms *Mirrors) Warnings() (warnings wire.Concerns) {
 	for _, m := range ms.Known().Mirrors {
 		stopped := slices.IndexFunc(m.Mirrored, func(t wire.MirroredTopic) bool { return t.Totals().Stopped > 0 })
 		switch {
 		case stopped >= 0:
-			warnings = append(warnings, fmt.Sprintf("mirror %s has stopped copying topic %s: \"troupe mirror status\" shows why",
-				m.Name, m.Mirrored[stopped].Name))
+			problem := fmt.Sprintf("mirror %s has stopped copying topic %s: \"troupe mirror status\" shows why", m.Name, m.Mirrored[stopped].Name)
+			warnings = append(warnings, wire.NewConcern(wire.ConcernMirrorProblem, problem))
 		case m.Paused && !m.Finished:
-			warnings = append(warnings, fmt.Sprintf("mirror %s is paused: \"troupe mirror resume %[1]s\" continues it", m.Name))
+			resume := "troupe mirror resume " + m.Name
+			paused := wire.NewConcern(wire.ConcernMirrorPaused, fmt.Sprintf("mirror %s is paused: \"%s\" continues it", m.Name, resume))
+			paused.Mend = resume
+			warnings = append(warnings, paused)
 		case len(m.Problems) > 0:
-			warnings = append(warnings, fmt.Sprintf("mirror %s has a problem: \"troupe mirror status\" shows it", m.Name))
+			problem := fmt.Sprintf("mirror %s has a problem: \"troupe mirror status\" shows it", m.Name)
+			warnings = append(warnings, wire.NewConcern(wire.ConcernMirrorProblem, problem))
 		}
 	}
 	return warnings

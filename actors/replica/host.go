@@ -74,7 +74,7 @@ type HostConfig struct {
 	MaxLag     time.Duration // how long a follower may lag behind and stay in sync
 	Recovered  *atomic.Bool  // set once all logs that existed at the start of the broker are open, or known to be unusable
 	// LossWarning is set when the only replica of a partition is short. No repair follows, so ClusterHealth keeps showing it.
-	LossWarning *atomic.Pointer[string]
+	LossWarning *atomic.Pointer[wire.Concern]
 	// Coordinated is a map with a function for each internal topic whose partitions have coordinators. The function is called
 	// when this broker begins or ceases to lead a partition.
 	Coordinated map[string]func(*Partition)

@@ -68,7 +68,7 @@ func (h *Host) logShort(image *metadata.Local, topic string, tp wire.TopicPartit
 			"it serves what it has, and may use offsets again")
 		warning := fmt.Sprintf("the only replica of %s/%d may lack records that it had confirmed, and serves what it has: "+
 			"there may be more such replicas, which the broker's log names; this warning ends when the broker restarts", topic, tp.Partition)
-		h.LossWarning.CompareAndSwap(nil, &warning)
+		h.LossWarning.CompareAndSwap(nil, new(wire.NewConcern(wire.ConcernShortReplica, warning)))
 		return
 	}
 	logger.Warn("replica may lack records that it had confirmed: its files are missing, damaged or older; " +

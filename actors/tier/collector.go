@@ -10,38 +10,49 @@ import (
 	"github.com/troupe-mq/troupe/wire"
 )
 
-// Warning returns a sentence for the health of the cluster if an upload of this broker stands still, or its store does not
-// return records. Otherwise it returns "". Like Status, it may read the disk.
-func (t *Tiers) Warning() string {
+// Warnings returns one warning for the health of the cluster if an upload of this broker stands still, or its store does not
+// return records. Like Status, it may read the disk.
+func (t *Tiers) Warnings() wire.Concerns {
 	t.mu.Lock()
 	led := slices.Collect(maps.Values(t.led))
 	t.mu.Unlock()
 	stalls := make(map[*partition]wire.TierStall)
-	unreadable := ""
+	var unreadable []*partition
 	for _, p := range led {
 		if s, ok := t.Status(p.leader.TopicPartition); ok && s.Stalled() {
 			stalls[p] = s.Stall
 		} else if s.FetchProblem != "" {
-			unreadable = max(unreadable, fmt.Sprintf("%sa download of old records has failed; see troupe explain partition %s %d",
-				wire.TierWarningPrefix, p.topic, p.leader.Partition))
+			unreadable = append(unreadable, p)
 		}
 	}
-	if len(stalls) == 0 {
-		return cmp.Or(unreadable, t.storeWarning())
+	if len(stalls) == 0 && len(unreadable) == 0 {
+		return t.storeWarnings()
 	}
-	first := slices.MinFunc(slices.Collect(maps.Keys(stalls)), func(a, b *partition) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.leader.Partition, b.leader.Partition))
-	})
+	if len(stalls) == 0 {
+		return slices.MinFunc(unreadable, compareNames).warnings("a download of old records has failed")
+	}
+	first := slices.MinFunc(slices.Collect(maps.Keys(stalls)), compareNames)
 	which := fmt.Sprintf("%s/%d (%s)", first.topic, first.leader.Partition, stalls[first].Text())
 	if len(stalls) > 1 {
 		which += fmt.Sprintf(" and of %d more", len(stalls)-1)
 	}
-	return fmt.Sprintf("%sthe upload of %s stands still, so the records stay on disk; see troupe explain partition %s %d",
-		wire.TierWarningPrefix, which, first.topic, first.leader.Partition)
+	return first.warnings("the upload of " + which + " stands still, so the records stay on disk")
 }
 
-// storeWarning returns a sentence if the store does not show this broker the uploaded records, or "".
-func (t *Tiers) storeWarning() (warning string) {
+func compareNames(a, b *partition) int {
+	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.leader.Partition, b.leader.Partition))
+}
+
+// warnings returns one warning, whose remedy is to explain the partition.
+func (p *partition) warnings(problem string) wire.Concerns {
+	c := wire.NewConcern(wire.ConcernTier, problem)
+	c.Mend = fmt.Sprintf("troupe explain partition %s %d", p.topic, p.leader.Partition)
+	return wire.Concerns{c}
+}
+
+// storeWarnings returns one warning if the store does not show this broker the uploaded records.
+func (t *Tiers) storeWarnings() wire.Concerns {
+	warning := ""
 	t.Partitions.Each(func(p *replica.Partition) bool {
 		if err := p.Unproven(); err != nil {
 			warning = max(warning, fmt.Sprintf("the store does not show the uploaded records of %s/%d to this broker, "+
@@ -55,9 +66,9 @@ func (t *Tiers) storeWarning() (warning string) {
 		}
 	}
 	if warning == "" {
-		return ""
+		return nil
 	}
-	return wire.TierWarningPrefix + warning + "; see troupe doctor"
+	return wire.Concerns{wire.NewConcern(wire.ConcernTier, warning)}
 }
 
 // Collect returns the figures for the metrics, or nil if this broker has no store.

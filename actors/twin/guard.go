@@ -68,11 +68,11 @@ func (g *Guard) Alarm() error {
 	return nil
 }
 
-// Warnings returns a sentence for each store in which deletions wait because this broker cannot look for twins.
-func (g *Guard) Warnings() (warnings []string) {
+// Warnings returns a warning for each store in which deletions wait because this broker cannot look for twins.
+func (g *Guard) Warnings() (warnings wire.Concerns) {
 	for _, w := range g.watches {
 		if warning := w.warning.Load(); warning != nil {
-			warnings = append(warnings, *warning)
+			warnings = append(warnings, wire.NewConcern(wire.ConcernDeletionsWait, *warning))
 		}
 	}
 	return warnings

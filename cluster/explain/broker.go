@@ -2,7 +2,6 @@ package explain
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -57,16 +56,9 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 		d.Summary = fmt.Sprintf("Broker %d is %s.", b.ID, b.Standing)
 		add(wire.StateWarning, "", "", fmt.Sprintf("Other brokers take over the partitions that broker %d leads.", b.ID))
 	}
-	for _, trouble := range b.Troubles {
-		advice := wire.DiskAdvice(b.ID, trouble)
-		add(wire.StateProblem, strings.ToUpper(advice[:1])+advice[1:]+".", "troupe cluster health", fmt.Sprintf("Broker %d: %s.", b.ID, trouble))
-	}
-	if f, ok := shortMetadata(&b.ClusterBroker); ok {
-		report(&d, wire.StateWarning, f)
-	}
-	for _, warning := range b.Warnings {
-		if problem, command, ok := TierWarning(warning); ok {
-			add(wire.StateWarning, "Find the cause before the disks fill up:", command, fmt.Sprintf("Broker %d: %s.", b.ID, problem))
+	for _, c := range b.Concerns {
+		if state, f := concernFinding(b.ID, c); state != wire.StateFine {
+			report(&d, state, f)
 		}
 	}
 	if b.Report != nil {
@@ -87,20 +79,6 @@ func (b *Broker) Diagnose() wire.Diagnosis {
 	return d
 }
 
-// shortMetadata explains that the metadata log of a broker has lost entries or votes. It returns false if the broker has no
-// such warning.
-func shortMetadata(b *wire.ClusterBroker) (wire.Finding, bool) {
-	for _, warning := range b.Warnings {
-		if what, advice, _ := strings.Cut(warning, ": "); strings.HasPrefix(what, wire.ShortMetadataPrefix) && advice != "" {
-			return wire.Finding{
-				Chain:  []string{fmt.Sprintf("Broker %d: %s.", b.ID, what)},
-				Advice: strings.ToUpper(advice[:1]) + advice[1:] + ".", Command: "troupe cluster health",
-			}, true
-		}
-	}
-	return wire.Finding{}, false
-}
-
 // report adds a finding to a diagnosis. The state of the diagnosis is that of its worst finding.
 func report(d *wire.Diagnosis, state wire.ExplainedState, f wire.Finding) {
 	if state == wire.StateProblem || d.State == wire.StateFine {
@@ -119,6 +97,9 @@ func (b *Broker) checkDisks(add func(state wire.ExplainedState, advice, command 
 		disk := &b.Report.Disks[i]
 		if disk.Err != nil || disk.Total <= 0 {
 			continue
+		}
+		if len(b.Concerns.About(wire.ConcernReplayWaits, disk.Path)) > 0 {
+			continue // the concern has its own finding, and retention does not reach the logs that wait
 		}
 		used := 100 * (disk.Total - disk.Free) / disk.Total
 		left, growing := disk.FullIn()

@@ -35,12 +35,12 @@ func TestBrokerDiagnosisNamesCauseAndCommand(t *testing.T) {
 			[]string{"Broker 3 is shutting down.", "Other brokers take over"},
 		},
 		"a disk is offline": {
-			Broker{ClusterBroker: wire.ClusterBroker{Troubles: []string{"log directory /lost is offline: its disk is not mounted"}}, Report: disk(500, wire.DiskGrowth{})},
+			Broker{ClusterBroker: wire.ClusterBroker{Concerns: wire.ClassifySentences([]string{"log directory /lost is offline: its disk is not mounted"}, nil)}, Report: disk(500, wire.DiskGrowth{})},
 			wire.StateProblem,
 			[]string{"needs attention", "/lost is offline", "replace the log directory"},
 		},
 		"a disk is slow": {
-			Broker{ClusterBroker: wire.ClusterBroker{Troubles: []string{"the disk of log directory /data is slow: a sync takes 2s"}}, Report: disk(500, wire.DiskGrowth{})},
+			Broker{ClusterBroker: wire.ClusterBroker{Concerns: wire.ClassifySentences([]string{"the disk of log directory /data is slow: a sync takes 2s"}, nil)}, Report: disk(500, wire.DiskGrowth{})},
 			wire.StateProblem,
 			[]string{"/data is slow", "Find out whether the disk of broker 3 begins to fail"},
 		},

@@ -224,7 +224,7 @@ func (p *Partition) broker(id wire.BrokerID) (f wire.Finding) {
 		f.Advice = fmt.Sprintf("Start broker %d again, or restore its network. The broker's log says why it stopped.", id)
 		if badDisk {
 			f.Chain, f.Advice = append(f.Chain, disk.Chain...), disk.Advice
-		} else if short, ok := shortMetadata(b); ok {
+		} else if short, ok := firstFinding(id, b.Concerns.Of(wire.ConcernShortMetadata)); ok {
 			f.Chain, f.Advice = append(f.Chain, short.Chain...), short.Advice
 		}
 	case badDisk:

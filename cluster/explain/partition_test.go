@@ -64,13 +64,13 @@ func TestPartitionDiagnosisNamesCauseAndCommand(t *testing.T) {
 		},
 		"a disk is full": {
 			wire.Partition{Leader: 1, ISR: ids(1, 2)},
-			1, func(p *Partition) { p.Brokers[2].Troubles = []string{full} }, wire.StateWarning,
+			1, func(p *Partition) { p.Brokers[2].Concerns = wire.ClassifySentences([]string{full}, nil) }, wire.StateWarning,
 			[]string{"replica on broker 3", "Broker 3: " + full},
 			"troupe cluster health",
 		},
 		"the disk of the leader is full": {
 			wire.Partition{Leader: 1, ISR: ids(1, 2, 3)},
-			1, func(p *Partition) { p.Brokers[0].Troubles = []string{full} }, wire.StateWarning,
+			1, func(p *Partition) { p.Brokers[0].Concerns = wire.ClassifySentences([]string{full}, nil) }, wire.StateWarning,
 			[]string{"Broker 1 is the leader.", "Broker 1: " + full},
 			"troupe cluster health",
 		},
@@ -116,7 +116,7 @@ func TestPartitionDiagnosisNamesCauseAndCommand(t *testing.T) {
 		"only another disk of the leader is full": {
 			wire.Partition{Leader: 1, ISR: ids(1, 2, 3)},
 			1, func(p *Partition) {
-				p.Brokers[0].Troubles = []string{full}
+				p.Brokers[0].Concerns = wire.ClassifySentences([]string{full}, nil)
 				p.States = []wire.ReplicaState{{Broker: 1, Directory: "/other"}}
 			}, wire.StateFine,
 			[]string{"is fine"},

@@ -25,11 +25,15 @@ func (p *Partition) disk(b *wire.ClusterBroker) (f wire.Finding, bad bool) {
 	f.Command = "troupe cluster health"
 	s := p.state(b.ID)
 	if s == nil || s.Directory == "" {
-		for _, trouble := range b.Troubles {
-			f.Chain = append(f.Chain, fmt.Sprintf("Broker %d: %s.", b.ID, trouble))
+		troubles := b.Concerns.Troubles()
+		for _, trouble := range troubles {
+			f.Chain = append(f.Chain, fmt.Sprintf("Broker %d: %s.", b.ID, trouble.Problem))
 		}
 		f.Advice = fmt.Sprintf("Look at this disk of broker %d. Free space if the disk is full, and replace it if it fails or stays slow.", b.ID)
-		return f, len(b.Troubles) > 0
+		return f, len(troubles) > 0
+	}
+	if replay, waits := firstFinding(b.ID, b.Concerns.About(wire.ConcernReplayWaits, s.Directory)); waits && s.Disk != wire.DiskOffline {
+		return replay, true
 	}
 	where := fmt.Sprintf("the disk of log directory %s on broker %d", shown(s.Directory), b.ID)
 	switch s.Disk {

@@ -14,14 +14,6 @@ const (
 		"A shorter retention.ms also deletes them in the store."
 )
 
-// TierWarning splits a broker's warning about tiered storage. It returns false for any other warning.
-func TierWarning(warning string) (problem, command string, ok bool) {
-	if warning, ok = strings.CutPrefix(warning, wire.TierWarningPrefix); !ok {
-		return "", "", false
-	}
-	return strings.Cut(warning, "; see ")
-}
-
 // tier returns what the leader reports about tiered storage, or the zero status.
 func (p *Partition) tier() *wire.TierStatus {
 	if s := p.state(p.Leader); s != nil && s.Tier != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 )
 
@@ -14,19 +15,14 @@ type PortConcerns struct {
 	Concerns []certs.Concern
 }
 
-// The fixed parts of a broker's warning about a certificate. Brokers of different versions must agree on them.
-const (
-	certificatePrefix = "certificate for "
-	earlySuffix       = ", so plan its renewal"
-	renewCommand      = "troupe cluster secure --renew"
-)
+const renewCommand = "troupe cluster secure --renew"
 
 // maxCertificateWarnings leaves room for other kinds among the ten warnings that the controller keeps of each broker.
 const maxCertificateWarnings = 3
 
-// CertificateWarnings returns the sentences in which a broker reports its certificates, with the urgent ones first. Ports
-// with the same concern share a sentence. If there are many sentences, the last one says how many are left out.
-func CertificateWarnings(ports []PortConcerns) (warnings []string) {
+// CertificateWarnings returns the warnings in which a broker reports its certificates, with the urgent ones first. Ports
+// with the same concern share a warning. If there are many warnings, the last one says how many are left out.
+func CertificateWarnings(ports []PortConcerns) (warnings wire.Concerns) {
 	var urgent, early []certs.Concern
 	names := make(map[certs.Concern][]string)
 	for _, p := range ports {
@@ -42,41 +38,24 @@ func CertificateWarnings(ports []PortConcerns) (warnings []string) {
 	}
 	all := slices.Concat(urgent, early)
 	for i, c := range all[:min(len(all), maxCertificateWarnings)] {
-		problem := certificatePrefix + strings.Join(names[c], " and ") + ": " + c.Problem
+		problem := "certificate for " + strings.Join(names[c], " and ") + ": " + c.Problem
 		if more := len(all) - maxCertificateWarnings; more > 0 && i == maxCertificateWarnings-1 {
 			problem += fmt.Sprintf(" (and %d more, shown once these are mended)", more)
 		}
+		warning := wire.Concern{Kind: wire.ConcernCertificate, Severity: wire.SeverityUrgent, Problem: problem, Mend: c.Remedy}
 		if !c.Urgent {
-			problem += earlySuffix
+			warning.Severity = wire.SeverityAdvice
+			warning.Problem += ", so plan its renewal"
 		}
 		if c.Renewable {
-			c.Remedy = renewCommand
+			warning.Mend = renewCommand
 		}
-		warnings = append(warnings, problem+remedyInfix+c.Remedy)
+		warnings = append(warnings, warning)
 	}
 	return warnings
 }
 
 // CheckCertificates returns the findings for the certificates of a configuration, whose name is subject.
-func CheckCertificates(subject string, ports []PortConcerns) (findings []Finding) {
-	for _, warning := range CertificateWarnings(ports) {
-		f, _ := findingOfCertificate(subject, warning)
-		findings = append(findings, f)
-	}
-	return findings
-}
-
-// findingOfCertificate returns the finding for a sentence of CertificateWarnings. It returns false for any other warning.
-func findingOfCertificate(broker, warning string) (Finding, bool) {
-	problem, remedy, _ := strings.Cut(warning, remedyInfix)
-	f := Finding{Subject: broker, Problem: problem, Mend: remedy, Where: "files of " + broker, Advice: strings.HasSuffix(problem, earlySuffix)}
-	if remedy == renewCommand {
-		f.Where = "shell on the machine that has authority.key"
-	}
-	return f, strings.HasPrefix(warning, certificatePrefix)
-}
-
-// onlyCertificates returns the warnings that are about certificates.
-func onlyCertificates(warnings []string) []string {
-	return slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { return !strings.HasPrefix(w, certificatePrefix) })
+func CheckCertificates(subject string, ports []PortConcerns) []Finding {
+	return checkConcerns(subject, CertificateWarnings(ports))
 }

@@ -13,7 +13,7 @@ func TestCertificateFindingsAreMergedSortedAndLimited(t *testing.T) {
 		{"SSL", []certs.Concern{{Problem: "b.pem expires", Remedy: "replace it"}, shared}},
 		{"cluster", []certs.Concern{shared, {Problem: "c.pem expires"}, {Problem: "d.pem expires"}}},
 	})
-	found := checkBroker(&Broker{ID: 2, Online: true, Warnings: warnings}, &Cluster{})
+	found := checkBroker(&Broker{ID: 2, Online: true, Concerns: warnings}, &Cluster{})
 	if len(found) != 3 || !strings.Contains(found[2].Problem, "1 more") {
 		t.Fatalf("findings = %+v, want 3, of which the last counts 1 more", found)
 	}

@@ -40,8 +40,7 @@ type Broker struct {
 	Connect  error  // why the client cannot connect to the address
 	Other    string // the server that answers at the address instead of this broker
 	Machine  string // host at which other brokers reach this broker, or ""; suggested instead of a wrong Host
-	Troubles []string
-	Warnings []string
+	Concerns wire.Concerns
 
 	Unremovable error // why the controller would not remove this broker; only for a broker that is not online
 
@@ -109,7 +108,7 @@ func CheckCluster(c *Cluster) (findings []Finding) {
 	return findings
 }
 
-func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
+func checkBroker(b *Broker, c *Cluster) []Finding {
 	name, id := b.name(), strconv.Itoa(int(b.ID))
 	if b.State == string(wire.BrokerDraining) {
 		mend := "troupe cluster remove-broker " + id
@@ -118,8 +117,11 @@ func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
 		}
 		return []Finding{{Subject: name, Problem: "the broker is being removed, and its removal has not ended yet", Mend: mend}}
 	}
-	if at := slices.IndexFunc(b.Troubles, wire.IsHang); at >= 0 && !b.Online {
-		return []Finding{{Subject: name, Problem: b.Troubles[at], Mend: "sudo dmesg --level=err,warn", Where: "shell on the machine of " + name}}
+	if hung := b.Concerns.Of(wire.ConcernDiskHangs); len(hung) > 0 && !b.Online {
+		return []Finding{{Subject: name, Problem: hung[0].Problem, Mend: showDiskLog, Where: "shell on the machine of " + name}}
+	}
+	if b.State == string(wire.BrokerShuttingDown) && len(b.Concerns.Of(wire.ConcernDiskFull)) > 0 {
+		return checkConcerns(name, b.Concerns) // the broker runs, and hands over its leaderships until it has space
 	}
 	if !b.Online {
 		advice, command := explain.LostBroker(wire.BrokerID(b.ID), c.NoController == "", b.Unremovable)
@@ -128,44 +130,26 @@ func checkBroker(b *Broker, c *Cluster) (findings []Finding) {
 			Mend: "sudo systemctl restart troupe", Where: "shell on the machine of " + name,
 		}}
 	}
-	findings = checkAddress(b, c)
-	for _, trouble := range b.Troubles {
-		findings = append(findings, Finding{Subject: name, Problem: trouble, Mend: "troupe cluster health"})
-	}
-	for _, warning := range b.Warnings {
-		findings = append(findings, findingOfWarning(name, warning))
-	}
-	return findings
+	return append(checkAddress(b, c), checkConcerns(name, b.Concerns)...)
 }
 
-// findingOfWarning returns the finding for a broker's warning. Brokers send only the sentence, so its words show the kind.
-func findingOfWarning(broker, warning string) Finding {
-	if f, ok := findingOfSetting(broker, warning); ok {
-		return f
+// checkConcerns returns a finding for each concern of a broker. The concern has the remedy, and its kind says where to apply it.
+func checkConcerns(broker string, concerns wire.Concerns) (findings []Finding) {
+	for _, c := range concerns {
+		f := Finding{Subject: broker, Problem: c.Text(), Mend: c.Mend, Advice: c.Severity == wire.SeverityAdvice}
+		switch {
+		case c.Kind == wire.ConcernSetting:
+			f.Where = "configuration of " + broker
+		case c.Kind == wire.ConcernCertificate && c.Mend == renewCommand:
+			f.Where = "shell on the machine that has authority.key"
+		case c.Kind == wire.ConcernCertificate:
+			f.Where = "files of " + broker
+		case c.Kind == wire.ConcernJournalDamaged:
+			f.Where = "shell on the machine of " + broker
+		}
+		findings = append(findings, f)
 	}
-	if f, ok := findingOfCertificate(broker, warning); ok {
-		return f
-	}
-	if f, ok := findingOfJournal(broker, warning); ok {
-		return f
-	}
-	if problem, command, ok := explain.TierWarning(warning); ok {
-		return Finding{Subject: broker, Problem: problem, Mend: command}
-	}
-	f := Finding{Subject: broker, Problem: warning, Mend: "troupe cluster secure --dry-run", Advice: true}
-	switch {
-	case strings.Contains(warning, "troupe cluster resume-deletions"): // two clusters with the same id share a store
-		f.Mend, f.Advice = "troupe cluster resume-deletions --help", false
-	case strings.Contains(warning, "troupe backup end-hold"): // restored topics may fill a disk
-		f.Mend, f.Advice = "troupe backup end-hold --help", false
-	case strings.Contains(warning, "store.delete.delay.ms"): // deletions wait for a store
-		f.Mend, f.Advice = "troupe cluster health", false
-	case strings.Contains(warning, "troupe cluster recover --new-cluster"): // two clusters or brokers have the same id
-		f.Mend, f.Advice = "troupe cluster recover --help", false
-	case strings.Contains(warning, "confirmed"), strings.HasPrefix(warning, wire.ShortMetadataPrefix): // a disk has lost records or metadata
-		f.Mend = "troupe cluster events"
-	}
-	return f
+	return findings
 }
 
 func checkTopic(t *Topic, online []string) (findings []Finding) {

@@ -20,7 +20,7 @@ package doctor
 type Finding struct {
 	Subject string // what has the problem, such as a directory
 	Problem string // a sentence without a full stop
-	Mend    string // the line that mends the problem: a command, or a line of a configuration
+	Mend    string // the line that mends the problem: a command, or a line of a configuration; "" if it is unknown
 	Where   string // where the line belongs, such as the configuration of broker 2; "" for a shell
 	Advice  bool   // everything works without the change
 }

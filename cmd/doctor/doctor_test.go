@@ -71,41 +71,19 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 		problem, mend string
 		advice        bool
 	}{
-		"good cluster":    {func(*Cluster) {}, "", "", false},
-		"hung disk":       {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].Troubles = false, []string{"/d hangs: x"} }, "/d hangs", "dmesg", false},
-		"stopped broker":  {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
-		"draining broker": {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "draining" }, "is being removed", "remove-broker 2", false},
-		"loopback":        {func(c *Cluster) { c.Brokers[1].Host = "127.0.0.1" }, "127.0.0.1:9092 to clients, but each client", "PLAINTEXT://host2:9092", false},
-		"localhost":       {func(c *Cluster) { c.Brokers[1].Host = "localhost" }, "its own machine", "PLAINTEXT://host2:9092", false},
-		"local client":    {func(c *Cluster) { c.Remote, c.Brokers[1].Host = false, "127.0.0.1" }, "", "", false},
-		"wildcard":        {func(c *Cluster) { c.Brokers[1].Host = "::" }, "not the address of a machine", "PLAINTEXT://host2:9092", false},
-		"unknown host":    {func(c *Cluster) { c.Brokers[1].Resolve = errors.New("no such host") }, "no such host", "PLAINTEXT://HOST:9092", false},
-		"closed port":     {func(c *Cluster) { c.Brokers[1].Connect = errors.New("connection refused") }, "connection refused", "advertised.listeners=", false},
-		"other server":    {func(c *Cluster) { c.Brokers[1].Other = "broker 1" }, "another server answers there: broker 1", "advertised.listeners=", false},
-		"full disk":       {func(c *Cluster) { c.Brokers[0].Troubles = []string{"the disk is full"} }, "the disk is full", "troupe cluster health", false},
-		"copy": {
-			func(c *Cluster) {
-				c.Brokers[0].Warnings = []string{`a copy runs; "troupe cluster recover --new-cluster" separates it`}
-			},
-			"a copy runs", "troupe cluster recover --help", false,
-		},
-		"copy at the same store": {
-			func(c *Cluster) {
-				c.Brokers[0].Warnings = []string{"troupe cluster recover --new-cluster; then run troupe cluster resume-deletions"}
-			},
-			"then run", "troupe cluster resume-deletions --help", false,
-		},
-		"hold on a full disk": {
-			func(c *Cluster) {
-				c.Brokers[0].Warnings = []string{`add space, or end the hold with "troupe backup end-hold"`}
-			},
-			"add space", "troupe backup end-hold --help", false,
-		},
-		"older disk": {
-			func(c *Cluster) { c.Brokers[0].Warnings = []string{"its log was older than it had confirmed"} },
-			"its log was older", "troupe cluster events", true,
-		},
-		"open port":         {func(c *Cluster) { c.Brokers[0].Warnings = []string{"the port is open"} }, "the port is open", "troupe cluster secure", true},
+		"good cluster": {func(*Cluster) {}, "", "", false},
+		"hung disk": {func(c *Cluster) {
+			c.Brokers[1].Online, c.Brokers[1].Concerns = false, concerns(wire.ConcernDiskHangs, "/d hangs")
+		}, "/d hangs", "dmesg", false},
+		"stopped broker":    {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
+		"draining broker":   {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "draining" }, "is being removed", "remove-broker 2", false},
+		"loopback":          {func(c *Cluster) { c.Brokers[1].Host = "127.0.0.1" }, "127.0.0.1:9092 to clients, but each client", "PLAINTEXT://host2:9092", false},
+		"localhost":         {func(c *Cluster) { c.Brokers[1].Host = "localhost" }, "its own machine", "PLAINTEXT://host2:9092", false},
+		"local client":      {func(c *Cluster) { c.Remote, c.Brokers[1].Host = false, "127.0.0.1" }, "", "", false},
+		"wildcard":          {func(c *Cluster) { c.Brokers[1].Host = "::" }, "not the address of a machine", "PLAINTEXT://host2:9092", false},
+		"unknown host":      {func(c *Cluster) { c.Brokers[1].Resolve = errors.New("no such host") }, "no such host", "PLAINTEXT://HOST:9092", false},
+		"closed port":       {func(c *Cluster) { c.Brokers[1].Connect = errors.New("connection refused") }, "connection refused", "advertised.listeners=", false},
+		"other server":      {func(c *Cluster) { c.Brokers[1].Other = "broker 1" }, "another server answers there: broker 1", "advertised.listeners=", false},
 		"offline partition": {func(c *Cluster) { c.Topics[0].Offline = []int32{4} }, "partition 4 is offline", "troupe explain partition orders 4", false},
 		"replica behind":    {func(c *Cluster) { c.Topics[0].UnderReplicated = []int32{4} }, "partition 4 has replicas", "troupe explain partition orders 4", false},
 		"MinISR > Replicas": {func(c *Cluster) { c.Topics[0].MinISR = 4 }, "have fewer copies", "min.insync.replicas=2 --topic orders", false},

@@ -2,35 +2,34 @@ package doctor
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/troupe-mq/troupe/cluster/explain"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
-const (
-	journalPrefix = "the journal in "
-	showDiskLog   = "sudo dmesg --level=err,warn"
-)
+const showDiskLog = "sudo dmesg --level=err,warn"
 
-// JournalWarning returns the sentence in which a broker reports that it has started with a damaged journal. The strays are those of
+// JournalWarning returns the warning in which a broker reports that it has started with a damaged journal. The strays are those of
 // the same directory.
-func JournalWarning(dir string, damage error, strays []wire.Stray) string {
+func JournalWarning(dir string, damage error, strays []wire.Stray) wire.Concern {
 	kept := ""
 	for _, stray := range strays {
 		if storage.IsDamagedJournal(stray.Path) {
 			kept = `, and if records are missing, save them from the files journal.*.damaged with "troupe log rescue"`
 		}
 	}
-	return fmt.Sprintf("%s%s was damaged at the start (%v), so its replicas may have lost their newest records: "+
-		"check the disk%s; this warning ends when the broker restarts", journalPrefix, dir, damage, kept)
+	problem := fmt.Sprintf("the journal in %s was damaged at the start (%v), so its replicas may have lost their newest records: "+
+		"check the disk%s; this warning ends when the broker restarts", dir, damage, kept)
+	return wire.NewConcern(wire.ConcernJournalDamaged, problem)
 }
 
-// findingOfJournal returns the finding for a JournalWarning. It returns false for any other warning.
-func findingOfJournal(broker, warning string) (Finding, bool) {
-	f := Finding{Subject: broker, Problem: warning, Mend: showDiskLog, Where: "shell on the machine of " + broker, Advice: true}
-	return f, strings.HasPrefix(warning, journalPrefix)
+// ReplayWarning returns the warning in which a broker reports that the replay of a journal waits for space.
+func ReplayWarning(dir string) wire.Concern {
+	c := wire.NewConcern(wire.ConcernReplayWaits, "the disk of "+dir+" is too full to replay its journal, so some replicas there are offline")
+	c.Subject = dir
+	c.Advice = "delete topics or other files, but not the journal; the broker then restarts by itself"
+	return c
 }
 
 // damagedJournal returns the finding for a journal that no broker has replayed yet.

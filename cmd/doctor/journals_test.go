@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 func TestDoctorNamesDamagedJournalAndKeptFile(t *testing.T) {
@@ -17,7 +19,7 @@ func TestDoctorNamesDamagedJournalAndKeptFile(t *testing.T) {
 		}
 	}
 	findings := CheckMachine(ReadMachine([]string{dir}, 0, 0, false, time.Now))
-	findings = append(findings, findingOfWarning("broker 1", JournalWarning(dir, errors.New("missing"), nil)))
+	findings = append(findings, checkConcerns("broker 1", wire.Concerns{JournalWarning(dir, errors.New("missing"), nil)})...)
 	for mend, advice := range map[string]bool{"troupe log verify " + dir: false, "troupe log rescue " + filepath.Join(dir, "journal.0f.damaged") + " rescued": true, showDiskLog: true} {
 		if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Mend == mend && f.Advice == advice }) {
 			t.Errorf("findings = %+v, want one with %q, advice = %t", findings, mend, advice)

@@ -54,7 +54,10 @@ var (
 )
 
 // CheckMachine returns what an operator should change on a machine.
-func CheckMachine(m *Machine) (findings []Finding) {
+func CheckMachine(m *Machine) []Finding { return checkMachine(m, nil) }
+
+// checkMachine is like CheckMachine, for the machine of a running broker with the given concerns.
+func checkMachine(m *Machine, concerns wire.Concerns) (findings []Finding) {
 	if m.Files > 0 && m.Files < enoughFiles {
 		findings = append(findings, Finding{
 			Subject: "open files",
@@ -79,7 +82,7 @@ func CheckMachine(m *Machine) (findings []Finding) {
 		})
 	}
 	for i := range m.Disks {
-		findings = append(findings, checkDisk(&m.Disks[i], m.Tiered)...)
+		findings = append(findings, checkDisk(&m.Disks[i], m.Tiered, concerns)...)
 		if at := slices.IndexFunc(m.Disks[:i], func(d Disk) bool { return d.Device != 0 && d.Device == m.Disks[i].Device }); at >= 0 {
 			findings = append(findings, Finding{
 				Subject: m.Disks[i].Path, Problem: "the directory is on the same disk as " + m.Disks[at].Path + ", so it adds neither speed nor safety",
@@ -107,7 +110,7 @@ func CheckMachine(m *Machine) (findings []Finding) {
 	return findings
 }
 
-func checkDisk(d *Disk, tiered bool) (findings []Finding) {
+func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding) {
 	add := func(f Finding) {
 		f.Subject = d.Path
 		findings = append(findings, f)
@@ -140,7 +143,9 @@ func checkDisk(d *Disk, tiered bool) (findings []Finding) {
 			Mend:    elsewhere, Where: "configuration of the broker",
 		})
 	}
-	if d.Total > 0 && d.Free < d.Total/100*enoughSpace {
+	// A replay that waits has its own finding, and retention does not reach the logs that wait.
+	replayWaits := len(concerns.About(wire.ConcernReplayWaits, d.Path)) > 0
+	if d.Total > 0 && d.Free < d.Total/100*enoughSpace && !replayWaits {
 		f := Finding{
 			Problem: fmt.Sprintf("only %d MB (%d %%) of the disk are free; a broker refuses records when the disk is full", d.Free>>20, d.Free*100/d.Total),
 			Mend:    "troupe cluster config set log.retention.bytes=10GB",

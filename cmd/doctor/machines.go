@@ -18,7 +18,7 @@ func CheckMachines(brokers []Broker) (findings []Finding) {
 		if brokers[i].Reported == nil {
 			continue
 		}
-		for _, f := range CheckMachine(brokers[i].Reported) {
+		for _, f := range checkMachine(brokers[i].Reported, brokers[i].Concerns) {
 			if with[f] == nil {
 				findings = append(findings, f)
 			}

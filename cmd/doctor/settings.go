@@ -3,6 +3,8 @@ package doctor
 import (
 	"slices"
 	"strings"
+
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // Objection says why an operator should change a setting of a broker. See config.Objection for its fields.
@@ -11,19 +13,12 @@ type Objection struct {
 	Refusal              bool
 }
 
-// The fixed parts of a broker's warning about a setting. Brokers of different versions must agree on them.
-const (
-	settingPrefix = "setting "
-	refusalSuffix = "; a new broker does not start with this setting"
-	remedyInfix   = "; to mend it: "
-)
-
 // maxWarnings limits the warnings about settings. The controller keeps ten warnings of each broker, and there are other kinds.
 const maxWarnings = 5
 
-// Warnings returns the sentences in which a broker reports its objections, with the refusals first. If there are many
-// objections, the last sentence names only the keys of the remaining ones.
-func Warnings(objections []Objection) []string {
+// Warnings returns the warnings in which a broker reports its objections, with the refusals first. If there are many
+// objections, the last warning names only the keys of the remaining ones.
+func Warnings(objections []Objection) wire.Concerns {
 	var sorted []Objection
 	for _, refusal := range []bool{true, false} {
 		for _, o := range objections {
@@ -43,17 +38,20 @@ func Warnings(objections []Objection) []string {
 			Remedy: "troupe doctor --only machine --config FILE and the log of the broker say why",
 		})
 	}
-	warnings := make([]string, len(sorted))
+	warnings := make(wire.Concerns, len(sorted))
 	for i, o := range sorted {
-		warnings[i] = o.problem() + remedyInfix + o.Remedy
+		warnings[i] = wire.Concern{Kind: wire.ConcernSetting, Subject: o.Key, Problem: o.problem(), Mend: o.Remedy}
+		if o.Refusal {
+			warnings[i].Severity = wire.SeverityUrgent
+		}
 	}
 	return warnings
 }
 
 func (o Objection) problem() string {
-	problem := settingPrefix + o.Key + ": " + o.Problem
+	problem := "setting " + o.Key + ": " + o.Problem
 	if o.Refusal {
-		problem += refusalSuffix
+		problem += "; a new broker does not start with this setting"
 	}
 	return problem
 }
@@ -67,17 +65,9 @@ func CheckSettings(subject string, objections []Objection) []Finding {
 	return findings
 }
 
-// findingOfSetting returns the finding for a sentence of Warnings. It returns false for any other warning.
-func findingOfSetting(broker, warning string) (Finding, bool) {
-	problem, remedy, found := strings.Cut(warning, remedyInfix)
-	return Finding{
-		Subject: broker, Problem: problem, Mend: remedy, Where: "configuration of " + broker, Advice: !strings.HasSuffix(problem, refusalSuffix),
-	}, found && strings.HasPrefix(warning, settingPrefix)
-}
-
 // reports returns whether the broker itself warns of the key of an objection.
 func (b *Broker) reports(o Objection) bool {
-	return slices.ContainsFunc(b.Warnings, func(warning string) bool { return strings.HasPrefix(warning, settingPrefix+o.Key+": ") })
+	return len(b.Concerns.About(wire.ConcernSetting, o.Key)) > 0
 }
 
 // checkUpgradeSettings returns the objections of the running brokers, and those of the new version. All are advice: a
@@ -86,11 +76,7 @@ func checkUpgradeSettings(u *Upgrade) []Finding {
 	var running []Finding
 	for i := range u.Cluster.Brokers {
 		b := &u.Cluster.Brokers[i]
-		for _, warning := range b.Warnings {
-			if f, ok := findingOfSetting(b.name(), warning); ok {
-				running = append(running, f)
-			}
-		}
+		running = append(running, checkConcerns(b.name(), b.Concerns.Of(wire.ConcernSetting))...)
 		running = append(running, CheckSettings(b.name(), slices.DeleteFunc(slices.Clone(b.Objections), b.reports))...)
 	}
 	findings := slices.Concat(running, CheckSettings(u.Config, u.Objections))

@@ -8,7 +8,6 @@ import (
 
 func TestObjectionOfBrokerBecomesFinding(t *testing.T) {
 	for _, refusal := range []bool{false, true} {
-		// The word "confirmed" marks another kind of warning.
 		objections := []Objection{{Key: "a.b", Problem: "nothing is confirmed", Remedy: "remove it", Refusal: refusal}}
 		const problem = "setting a.b: nothing is confirmed"
 		expect(t, CheckSettings("server.properties", objections), problem, "remove it", !refusal)
@@ -20,7 +19,7 @@ func TestObjectionOfBrokerBecomesFinding(t *testing.T) {
 		brokers[1].Objections, upgrade.Objections = objections, nil // a broker of an older version reports nothing itself
 		expect(t, CheckUpgrade(&upgrade), problem, "remove it", true)
 
-		brokers[1].Warnings = Warnings(objections)
+		brokers[1].Concerns = Warnings(objections)
 		expect(t, CheckCluster(upgrade.Cluster), problem, "remove it", !refusal)
 		expect(t, CheckUpgrade(&upgrade), problem, "remove it", true)
 	}
@@ -31,7 +30,7 @@ func TestWarningsNameEveryKeyWithRefusalsFirst(t *testing.T) {
 	for i := range objections {
 		objections[i] = Objection{Key: "key." + strconv.Itoa(10+i), Problem: "wrong", Remedy: "remove it", Refusal: i == 11}
 	}
-	warnings := Warnings(objections)
+	warnings := Warnings(objections).Sentences()
 	if len(warnings) != maxWarnings || !strings.HasPrefix(warnings[0], "setting key.21: ") {
 		t.Errorf("warnings = %q, want %d, and the refusal of key.21 first", warnings, maxWarnings)
 	}

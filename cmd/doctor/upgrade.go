@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/troupe-mq/troupe/cluster/explain"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // Upgrade has the facts that decide whether a rolling upgrade is possible. The addresses of the brokers do not matter, so
@@ -40,7 +41,8 @@ func CheckUpgrade(u *Upgrade) (findings []Finding) {
 	checked := *u.Cluster
 	checked.Brokers = nil
 	for _, b := range u.Cluster.Brokers { // an upgrade does not depend on advertised addresses and open ports
-		b.Host, b.Warnings = "", onlyCertificates(b.Warnings)
+		b.Host = ""
+		b.Concerns = append(b.Concerns.Troubles(), b.Concerns.Of(wire.ConcernCertificate)...)
 		checked.Brokers = append(checked.Brokers, b)
 	}
 	findings = append(findings, CheckCluster(&checked)...)

@@ -20,7 +20,8 @@ func (n *Node) startConsole(ctx context.Context) error {
 	}
 	cfg.Version, cfg.Kill, cfg.Faults, cfg.Now = n.opts.Version, n.kill, n.opts.Faults, n.opts.Now
 	cfg.Authorizer, cfg.Monitoring, cfg.Audit = n.cfg.Authorizes(), n.cfg.AdminSecurity.Monitoring, n.auditLog()
-	cfg.Warnings, cfg.Schemas = n.warnings, n.schemas.handler
+	cfg.Warnings = func() []string { return n.warnings().Sentences() }
+	cfg.Schemas = n.schemas.handler
 	var err error
 	if cfg.ChaosToken, err = n.cfg.ChaosToken(); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cmd/doctor"
+	"github.com/troupe-mq/troupe/wire"
 	"github.com/troupe-mq/troupe/wire/certs"
 )
 
@@ -64,8 +65,8 @@ func (w *watchedSources) add(port string, source *certs.Source) {
 	w.sources = append(w.sources, watchedSource{port, source})
 }
 
-// warnings returns sentences about certificates that are missing, not valid, or about to expire. It reads no files.
-func (w *watchedSources) warnings() []string {
+// warnings returns warnings about certificates that are missing, not valid, or about to expire. It reads no files.
+func (w *watchedSources) warnings() wire.Concerns {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var ports []doctor.PortConcerns

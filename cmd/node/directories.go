@@ -14,6 +14,7 @@ import (
 	"github.com/troupe-mq/troupe/cmd/doctor"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/disk"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // The mount point of a disk that is not mounted looks like a new log directory. If the broker used it, mounting the disk later
@@ -57,7 +58,7 @@ func (n *Node) openDirectories(context.Context) error {
 		return err
 	}
 	var listed []savedDirectory
-	var warnings []string
+	var warnings wire.Concerns
 	for i, f := range found {
 		if slices.ContainsFunc(n.offline, func(d savedDirectory) bool { return d.Path == f.path }) {
 			continue
@@ -71,8 +72,7 @@ func (n *Node) openDirectories(context.Context) error {
 			warnings = append(warnings, doctor.JournalWarning(f.path, damage, dir.Strays()))
 		}
 		if dir.ReplayPostponed() {
-			warnings = append(warnings, "the disk of "+f.path+" is too full to replay its journal, so some replicas there are offline: "+
-				"delete topics or other files, but not the journal; the broker then restarts by itself")
+			warnings = append(warnings, doctor.ReplayWarning(f.path))
 		}
 		if i == 0 {
 			listed = listedDirectories(n.opts.FS, dir, found)

@@ -32,4 +32,4 @@ func (n *Node) Contacts() []string { return n.book.contacts() }
 func (n *Node) Gauge(t *testing.T, name string) float64 { return gauge(t, n.registry, name) }
 
 // Warnings returns what the broker reports for the health of the cluster.
-func (n *Node) Warnings() []string { return n.warnings() }
+func (n *Node) Warnings() []string { return n.warnings().Sentences() }

@@ -129,7 +129,7 @@ type Node struct {
 	exposed     openPorts
 	lacking     atomic.Bool // whether the log has a warning that this broker lacks an authorizer
 
-	journalWarnings atomic.Pointer[[]string] // nil until the directories are open
+	journalWarnings atomic.Pointer[wire.Concerns] // nil until the directories are open
 
 	clusterTLS     func() *tls.Config // returns the configuration for a connection between brokers; nil without TLS
 	gossipKeys     *keyRing
@@ -393,7 +393,7 @@ func (n *Node) CheckReady() error {
 	}
 	if broker := n.actors.Load(); broker != nil {
 		if warnings := broker.MetadataWarnings(); len(warnings) > 0 {
-			return errors.New("the broker is starting or stopping: " + warnings[0])
+			return errors.New("the broker is starting or stopping: " + warnings[0].Sentence())
 		}
 	}
 	if waiting := n.status.Load(); waiting != nil {

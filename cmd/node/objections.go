@@ -128,7 +128,7 @@ func (n *Node) reviewSettings() {
 }
 
 // settingWarnings returns the objections as warnings for the health of the cluster, from which doctor reads them.
-func (n *Node) settingWarnings() []string {
+func (n *Node) settingWarnings() wire.Concerns {
 	n.objections.mu.Lock()
 	defer n.objections.mu.Unlock()
 	return doctor.Warnings(ForDoctor(slices.Concat(n.cfg.Objections, n.objections.list)))

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/troupe-mq/troupe/cmd/config"
+	"github.com/troupe-mq/troupe/wire"
 )
 
 // openPorts are the ports that any program in the network can use without authentication.
@@ -67,14 +68,17 @@ func (n *Node) warnOfMissingAuthorizer() {
 	}
 }
 
-// warnings returns what an operator should change, in sentences.
-func (n *Node) warnings() []string {
-	warnings := slices.Concat(n.conflicts.alarms(), n.watched.warnings(), n.exposed.warnings())
+// warnings returns what an operator should change.
+func (n *Node) warnings() (warnings wire.Concerns) {
+	for _, alarm := range n.conflicts.alarms() {
+		warnings = append(warnings, wire.NewConcern(wire.ConcernCopy, alarm))
+	}
+	warnings = slices.Concat(warnings, n.watched.warnings(), n.exposed.warnings())
 	if damaged := n.journalWarnings.Load(); damaged != nil {
 		warnings = append(warnings, *damaged...)
 	}
 	if n.lacksAuthorizer() {
-		warnings = append(warnings, authorizerWarning+"; "+authorizerRemedy)
+		warnings = append(warnings, wire.NewConcern(wire.ConcernOpenAccess, authorizerWarning+"; "+authorizerRemedy))
 	}
 	return append(warnings, n.settingWarnings()...)
 }
@@ -134,14 +138,15 @@ func clusterRemedies(c config.Config) (remedies []string) {
 	return remedies
 }
 
-// warnings returns sentences for operators, or nothing if there is nothing to warn of.
-func (o *openPorts) warnings() (warnings []string) {
+// warnings returns warnings for operators, or nothing if there is nothing to warn of.
+func (o *openPorts) warnings() (warnings wire.Concerns) {
 	if len(o.ports) > 0 {
 		ports, remedies := strings.Join(o.ports, ", "), strings.Join(o.remedies, "; ")
-		warnings = append(warnings, "without authentication, any program in the network can use port "+ports+": "+remedies)
+		problem := "without authentication, any program in the network can use port " + ports + ": " + remedies
+		warnings = append(warnings, wire.NewConcern(wire.ConcernOpenAccess, problem))
 	}
 	if o.superUsers {
-		warnings = append(warnings, superUsersWarning+"; "+superUsersRemedy)
+		warnings = append(warnings, wire.NewConcern(wire.ConcernOpenAccess, superUsersWarning+"; "+superUsersRemedy))
 	}
 	return warnings
 }

@@ -55,7 +55,7 @@ func TestOpenPortsAreFound(t *testing.T) {
 		if !slices.Equal(open.ports, c.want) {
 			t.Errorf("%s: open ports = %q, want %q", name, open.ports, c.want)
 		}
-		if warnings := open.warnings(); (len(warnings) > 0) != (len(c.want) > 0) {
+		if warnings := open.warnings().Sentences(); (len(warnings) > 0) != (len(c.want) > 0) {
 			t.Errorf("%s: warnings = %q, want one if and only if a port is open", name, warnings)
 		}
 		if named := strings.Contains(strings.Join(open.remedies, ""), config.KeyClusterKeyFile); named != (c.keys == "" && slices.Contains(c.want, "3 (cluster.listener)")) {
@@ -77,7 +77,7 @@ func TestOpenPortIsReportedInLogWarningsAndMetric(t *testing.T) {
 		if got := gauge(t, n.registry, "troupe_security_open_ports"); got != want {
 			t.Errorf("ports at %s: troupe_security_open_ports = %v, want %v", host, got, want)
 		}
-		for source, text := range map[string]string{"log": log.String(), "warnings": strings.Join(n.warnings(), "\n")} {
+		for source, text := range map[string]string{"log": log.String(), "warnings": strings.Join(n.warnings().Sentences(), "\n")} {
 			for _, part := range []string{"without authentication", "1 (listeners)", "2 (admin.listener)", "troupe cluster secure"} {
 				if got := strings.Contains(text, part); got != (want > 0) {
 					t.Errorf("ports at %s: %s = %q, want %q in it if and only if a port is open", host, source, text, part)
@@ -108,7 +108,7 @@ func TestSuperUsersWithoutAuthorizerAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		const text = "super.users has no effect without an authorizer"
-		shown := strings.Contains(strings.Join(n.exposed.warnings(), "\n"), text)
+		shown := strings.Contains(strings.Join(n.exposed.warnings().Sentences(), "\n"), text)
 		if logged := strings.Contains(log.String(), text); logged != c.want || shown != c.want {
 			t.Errorf("%s: warning in the log = %v, for operators = %v; want %v", name, logged, shown, c.want)
 		}

@@ -38,7 +38,7 @@ type doctorJSON struct {
 type doctorFindingJSON struct {
 	Subject string `json:"subject"`
 	Problem string `json:"problem"`
-	Mend    string `json:"mend"`   // the line that mends the problem
+	Mend    string `json:"mend"`   // the line that mends the problem; "" if it is unknown
 	Where   string `json:"where"`  // where the line belongs; "" for a shell
 	Advice  bool   `json:"advice"` // everything works without the change
 }
@@ -181,7 +181,9 @@ func printFindings(w io.Writer, result *doctorJSON) error {
 			if f.Where != "" {
 				fmt.Fprintf(&out, "  in the %s:\n", printable(f.Where))
 			}
-			fmt.Fprintf(&out, "    %s\n", printable(f.Mend))
+			if f.Mend != "" {
+				fmt.Fprintf(&out, "    %s\n", printable(f.Mend))
+			}
 		}
 	}
 	if b := result.LastBackup; b != nil {
@@ -305,7 +307,7 @@ func readMachines(ctx context.Context, c *client.Client, cluster *doctor.Cluster
 		machine := doctor.Machine{Files: r.Host.Files, Memory: r.Host.Memory, Limited: r.Host.Limited, Clock: r.Host.Clock, Strays: r.Strays}
 		machine.Tiered = cluster.Tiered()
 		for _, d := range r.Disks {
-			if d.Err == nil { // a disk with an error is in the field Troubles of the broker already
+			if d.Err == nil { // a disk with an error is among the concerns of the broker already
 				machine.Disks = append(machine.Disks, doctor.Disk{Path: d.Path, FileSystem: d.FileSystem, Total: d.Total, Free: d.Free, Sync: d.Sync})
 			}
 		}
@@ -330,7 +332,7 @@ func readCluster(ctx context.Context, c *client.Client) (*doctor.Cluster, error)
 		b := &cluster.Brokers[i]
 		one := doctor.Broker{
 			ID: int32(b.ID), State: string(b.Standing), Online: b.Standing == wire.BrokerOnline, Host: b.Host, Port: b.Port,
-			Endpoints: b.Endpoints, Troubles: b.Troubles, Warnings: b.Warnings,
+			Endpoints: b.Endpoints, Concerns: b.Concerns,
 		}
 		if host, _, err := net.SplitHostPort(b.ClusterAddress); err == nil && !wire.IsLoopback(host) {
 			one.Machine = host
