@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -44,6 +45,13 @@ func TestBrokerWithoutRoomForReplayStartsAndLosesNothing(t *testing.T) {
 					health, err := s.client.ClusterHealth(ctx)
 					if err == nil && !strings.Contains(strings.Join(health.Warnings, " "), "too full to replay") {
 						t.Errorf("warnings = %q, want one of the postponed replay", health.Warnings)
+					}
+					return err
+				})
+				s.Must("explain names the remedy", func(ctx context.Context) error {
+					d, err := s.client.ExplainPartition(ctx, "bulk", 0)
+					if said := fmt.Sprint(d); err == nil && (!strings.Contains(said, "Delete topics") || strings.Contains(said, "retention")) {
+						t.Errorf("diagnosis = %s, want the advice to delete topics, and none about retention", said)
 					}
 					return err
 				})

@@ -20,13 +20,19 @@ func (b *securityBed) asSource() string {
 // awaitMirror waits until mirror status shows a text, and has an exit code.
 func (b *securityBed) awaitMirror(code int, want string) {
 	b.t.Helper()
+	b.awaitResult(code, want, "mirror", "status")
+}
+
+// awaitResult waits until a command shows a text, and has an exit code.
+func (b *securityBed) awaitResult(code int, want string, args ...string) {
+	b.t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		got := inProcess(b.t, "", "mirror", "status", b.bootstrap)
+		got := inProcess(b.t, "", append(args, b.bootstrap)...)
 		if got.code == code && strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
 			return
 		}
 		if time.Now().After(deadline) {
-			b.t.Fatalf("status after a minute = %+v, want exit code %d and %q", got, code, want)
+			b.t.Fatalf("%s after a minute = %+v, want exit code %d and %q", args, got, code, want)
 		}
 	}
 }
@@ -62,6 +68,24 @@ func TestClientsMoveWithMirrorCreateAndPromote(t *testing.T) {
 	b.awaitMirror(exitFailed, "at the source since its promotion")
 	b.expect(exitDone, "deleted mirror old", "", "", "mirror", "delete", "old")
 	b.wantRecords("orders", numberedLines(0, 1101))
+}
+
+func TestDoctorMendsMirrorThatIsPausedOrLacksSource(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	source := startBroker(t, t.TempDir())
+	old, b := &securityBed{t: t, bootstrap: "--bootstrap=" + source.ready["kafka"]}, embeddedBed(t, 1, nil)
+	b.must("", "mirror", "create", "old", old.asSource())
+	expectRemedy := func(remedy string) {
+		t.Helper()
+		b.awaitResult(exitFailed, remedy, "doctor", "--only=cluster")
+		b.awaitResult(exitFailed, "checked the cluster: 1 problem to mend", "doctor", "--only=cluster")
+	}
+	b.must("", "mirror", "pause", "old")
+	expectRemedy("continues it troupe mirror resume old")
+	source.stop(t, syscall.SIGTERM)
+	b.must("", "mirror", "resume", "old")
+	expectRemedy("shows it troupe mirror status")
 }
 
 func TestOldClusterReturnsAfterFailoverToStandby(t *testing.T) {
