@@ -45,13 +45,11 @@ func (t *Transactions) sendLate(to wire.BrokerID, q *wire.WriteMarkers) {
 	})
 }
 
-// mutate turns on a bug whose code is in package txn. The simulation of the rules (cluster/sim/transactions) must find
-// the same bug.
-func mutate(rules *txn.Coordinator) {
-	switch {
-	case planted.PreparedNotLoaded:
-		rules.Mutate(txn.LoadForgetsPrepared)
-	case planted.CompletedWithMissingMarkers:
-		rules.Mutate(txn.CompleteWithMarkerMissing)
+// allWritten is the planted bug CompletedWithMissingMarkers: it returns the reply of a broker that has written all markers.
+func allWritten(q *wire.WriteMarkers) *wire.WrittenMarkers {
+	reply := new(wire.WrittenMarkers)
+	for _, m := range q.Markers {
+		reply.Markers = append(reply.Markers, wire.WrittenMarker{Errs: make([]error, len(m.Partitions))})
 	}
+	return reply
 }

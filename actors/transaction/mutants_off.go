@@ -5,7 +5,6 @@ package transaction
 import (
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/troupe-mq/troupe/cluster/txn"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -16,4 +15,4 @@ func (s *shard) sendEarly(actor.Context) {}
 
 func (t *Transactions) sendLate(wire.BrokerID, *wire.WriteMarkers) {}
 
-func mutate(*txn.Coordinator) {}
+func allWritten(*wire.WriteMarkers) *wire.WrittenMarkers { return nil }

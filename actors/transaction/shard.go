@@ -97,9 +97,7 @@ func (s *shard) Receive(ctx actor.Context) {
 
 // Fold implements coordinator.State.
 func (s *shard) Fold() coordinator.Fold {
-	rules := txn.New(*s.transactions.limits.Load(), s.runtime.Shard.Epoch)
-	mutate(rules)
-	return &fold{shard: s, rules: rules}
+	return &fold{shard: s, rules: txn.New(*s.transactions.limits.Load(), s.runtime.Shard.Epoch)}
 }
 
 // fold builds the state of a shard from its records.
@@ -121,6 +119,9 @@ func (f *fold) Replay(key, value []byte) {
 func (f *fold) End() {
 	sys := f.shard.runtime.Sys
 	f.effects = f.rules.Loaded(sys.Image.Load(), sys.Now())
+	if planted.PreparedNotLoaded {
+		f.effects.Sends = nil
+	}
 	if f.Failure != nil {
 		f.shard.runtime.Logger.Error("cannot read records of the transactions topic", "skipped", f.Skipped, "err", f.Failure)
 	}
@@ -165,6 +166,9 @@ func (s *shard) perform(ctx actor.Context, e txn.Effects) {
 	self, sys := ctx.Self(), s.runtime.Sys
 	for _, send := range e.Sends {
 		s.transactions.sendMarkers(send.To, &send.Markers, func(reply *wire.WrittenMarkers, err error) {
+			if planted.CompletedWithMissingMarkers {
+				reply, err = allWritten(&send.Markers), nil
+			}
 			sys.Send(self, &written{number: send.Number, reply: reply, err: err})
 		})
 	}

@@ -36,7 +36,6 @@ type Planner struct {
 	diskMoves []askedDiskMove                  // moves between directories that may be missing in the latest report
 	copies    map[replicaID]copied
 	begun     begunGoals
-	mutant    Mutant
 }
 
 // sighting says since when a broker has been usable, or not usable, in one incarnation and with about one capacity.

@@ -58,11 +58,7 @@ func (m *model) spreadRacks() {
 			continue
 		}
 		others := m.racksBesides(p, replica)
-		limit := int64(receivePercent)
-		if m.planner.mutant == RacksIgnoreRoom {
-			limit = 1_000
-		}
-		to, outcome := m.target(r, limit, func(n *node) bool { return !others.has(n.rack) })
+		to, outcome := m.target(r, receivePercent, func(n *node) bool { return !others.has(n.rack) })
 		switch outcome {
 		case found:
 			m.move(r, replica, to, Racks, fmt.Sprintf("rack %q has several replicas, and rack %q has none", from.Rack, to.Rack))

@@ -67,8 +67,8 @@ func (m *model) evenShares(class int, begun *begunGoals) {
 
 // uneven reports whether a broker is so far from its share that the goal begins.
 func (m *model) uneven(l *load) bool {
-	if m.exact || m.planner.mutant == OneLimit {
-		return m.exact || m.needs(l, +1) || m.needs(l, -1)
+	if m.exact {
+		return true
 	}
 	off := func(sign float64) bool {
 		return beyond(l.bytes, l.share.bytes, sign, beginFraction, beginBytes) || beyond(l.replicas, l.share.replicas, sign, beginFraction, beginCount)
@@ -139,7 +139,7 @@ func (m *model) heldOf(n *node, class int) []ref {
 func (m *model) consider(best *candidate, r ref, from, to *node) {
 	p := m.partition(r)
 	replica := slices.Index(p.Replicas, from.ID)
-	if slices.Contains(p.Replicas, to.ID) || !m.keepsRacks(p, replica, to) && m.planner.mutant != SharesIgnoreRacks {
+	if slices.Contains(p.Replicas, to.ID) || !m.keepsRacks(p, replica, to) {
 		return
 	}
 	score := m.score(r, from, to)

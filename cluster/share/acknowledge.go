@@ -64,7 +64,7 @@ func (w *Window) check(m wire.MemberID, list []wire.AcknowledgedRecords) error {
 // checkOwner returns an error unless the member holds the locks of all records in r.
 func (w *Window) checkOwner(m wire.MemberID, r *wire.AcknowledgedRecords) (err error) {
 	switch {
-	case r.Last < w.start || w.mutant == AcceptsFormerLock:
+	case r.Last < w.start:
 		return nil
 	case w.start == w.end:
 		return wire.Errorf(wire.InvalidRecordState, "no member has records of the partition")
@@ -160,7 +160,7 @@ func (w *Window) undelivered(m wire.MemberID, r wire.AcquiredRecords) []span {
 func (w *Window) Tick(now time.Time) {
 	for {
 		s, found := w.ranges.expired(now.UnixMilli())
-		if !found || w.mutant == LockNeverExpires {
+		if !found {
 			break
 		}
 		w.giveBack(s, now)

@@ -65,7 +65,7 @@ func (w *Window) Acquire(f *Fetch, now time.Time) {
 	a := acquisition{Window: w, Fetch: f, now: now.UnixMilli()}
 	at := max(f.From, w.start)
 	for _, b := range f.Batches {
-		if b.Last >= f.Limit && w.mutant != PassesLimit {
+		if b.Last >= f.Limit {
 			break
 		}
 		if b.Last < at {

@@ -27,7 +27,6 @@ type Coordinator struct {
 	logged int
 	// pending has the keys whose snapshots the present checkpoint must still write. The checkpoint takes keys from the end.
 	pending []wire.ShareKey
-	mutant  Mutant
 }
 
 // Record is a record of __share_group_state. A nil Value makes it a tombstone.
@@ -264,11 +263,11 @@ func (t *stateTurn) initialize(key wire.ShareKey, s *state, q *wire.InitializeSh
 	}
 	if s != nil {
 		switch {
-		case q.Keep && t.mutant != RepeatedResetForgets:
+		case q.Keep:
 			return nil
 		case q.StateEpoch < s.epoch:
 			return errOldState(s, q.StateEpoch)
-		case q.StateEpoch == s.epoch && t.mutant != RepeatedResetForgets:
+		case q.StateEpoch == s.epoch:
 			return nil
 		}
 		created.leader, created.snapshot = s.leader, s.snapshot+1
@@ -284,9 +283,9 @@ func (t *stateTurn) read(key wire.ShareKey, s *state, q *wire.ReadShareState) (*
 	switch {
 	case s == nil:
 		return nil, errNoState(key)
-	case q.LeaderEpoch < s.leader && t.mutant != AcceptsOldLeader:
+	case q.LeaderEpoch < s.leader:
 		return nil, errOldLeader(s, q.LeaderEpoch)
-	case q.LeaderEpoch > s.leader && t.mutant != ReadDoesNotFence:
+	case q.LeaderEpoch > s.leader:
 		i := slices.IndexFunc(q.Ends, func(e wire.EpochEnd) bool { return e.LeaderEpoch >= s.leader })
 		if i >= 0 && s.truncate(q.Ends[i].EndOffset) {
 			s.leader = q.LeaderEpoch
@@ -305,9 +304,9 @@ func (t *stateTurn) write(key wire.ShareKey, s *state, q *wire.WriteShareState) 
 	switch {
 	case s == nil:
 		return errNoState(key)
-	case q.LeaderEpoch < s.leader && t.mutant != AcceptsOldLeader:
+	case q.LeaderEpoch < s.leader:
 		return errOldLeader(s, q.LeaderEpoch)
-	case q.StateEpoch != s.epoch && t.mutant != AcceptsOldState:
+	case q.StateEpoch != s.epoch:
 		return errOldState(s, q.StateEpoch)
 	}
 	u := &state{leader: max(q.LeaderEpoch, s.leader), start: q.StartOffset, complete: q.CompleteCount}
@@ -352,9 +351,6 @@ func (t *stateTurn) update(key wire.ShareKey, s, change *state) {
 func (t *stateTurn) snapshot(key wire.ShareKey, s *state) {
 	s.snapshot++
 	s.updates = 0
-	if t.mutant == SnapshotWithoutBatches {
-		s = &state{snapshot: s.snapshot, epoch: s.epoch, leader: s.leader, start: s.start, complete: s.complete}
-	}
 	t.emit(snapshotRecord, key, s)
 }
 
@@ -384,7 +380,7 @@ func (t *stateTurn) checkpoint() {
 		last := len(t.pending) - 1
 		key := t.pending[last]
 		t.pending = t.pending[:last]
-		if s := t.states[key]; s != nil && t.mutant != CheckpointSkipsStates {
+		if s := t.states[key]; s != nil {
 			t.snapshot(key, s)
 		}
 	}

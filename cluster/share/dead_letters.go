@@ -43,15 +43,11 @@ type copies struct {
 // leader could deliver them again.
 func (w *Window) bury(s span, rejected bool) {
 	w.dead += s.records()
-	if !w.config.DeadLetters || w.mutant == ArchivesWithoutCopy {
+	if !w.config.DeadLetters {
 		w.finish(s, wire.ShareArchived)
 		return
 	}
-	dying := status{state: wire.ShareArchiving, rejected: rejected, until: never}
-	if w.mutant == CopiesBeforeWrite {
-		dying.until, w.copies.wanted = 0, true
-	}
-	w.conclude(s, dying)
+	w.conclude(s, status{state: wire.ShareArchiving, rejected: rejected, until: never})
 	w.next.dead = append(w.next.dead, changed{s.first, s.end})
 }
 

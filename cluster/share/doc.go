@@ -54,7 +54,6 @@
 //	reset.go         where a new group begins
 //	coordinator.go   the states in __share_group_state; records.go, their format
 //	config.go        the settings of a group
-//	mutants.go       deliberate bugs that the simulation must find
 //
 // Other packages have the actors (actors/replica, actors/share), the members of the groups (cluster/group), and the formats of requests
 // (wire/kafka).

@@ -44,7 +44,6 @@ type Window struct {
 
 	effects Effects
 	found   []span // reused by collect
-	mutant  Mutant
 }
 
 // Effects is what the actor must do, in the order of the fields.
@@ -200,7 +199,7 @@ func (w *Window) extend(end wire.Offset) {
 func (w *Window) advance() {
 	for w.start < w.end {
 		s := w.ranges.first(w.ranges.root)
-		if !s.state.Final() && (w.mutant != PassesReleased || s.state != wire.ShareAvailable || s.deliveries == 0) {
+		if !s.state.Final() {
 			return
 		}
 		w.ranges.dropBelow(s.end, w.discount)

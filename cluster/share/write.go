@@ -38,8 +38,6 @@ func (w *Window) mark(s span) {
 // answer sends an answer once all present changes are committed.
 func (w *Window) answer(a Answer, now time.Time) {
 	switch {
-	case w.mutant == AnswersBeforeWrite:
-		w.deliver(a, now)
 	case !w.next.empty():
 		w.next.answers = append(w.next.answers, a)
 	case w.current != nil:
@@ -70,9 +68,6 @@ func (w *Window) Written(err error, now time.Time) {
 	w.current = nil
 	if done == nil || w.failure != nil {
 		return
-	}
-	if w.mutant == IgnoresFailedWrite {
-		err = nil
 	}
 	w.probe.last = now.UnixMilli()
 	switch code := wire.Code(err); code {
@@ -185,9 +180,6 @@ func (w *Window) batches(ranges []changed) []wire.ShareStateBatch {
 	for _, r := range ranges {
 		w.ranges.each(max(r.first, at), r.end, func(s span) {
 			b := wire.ShareStateBatch{First: s.first, Last: s.end - 1, State: s.state, Deliveries: s.deliveries}
-			if w.mutant == ForgetsDeliveries {
-				b.Deliveries = 0
-			}
 			if b.State == wire.ShareAcquired {
 				b.State = wire.ShareAvailable // if this leader fails, the next one delivers the record again
 			}

@@ -14,9 +14,8 @@ const (
 	RunningMovesNotCounted   Mutant = "running-moves-not-counted"
 	FreeSpaceFromOldReport   Mutant = "free-space-from-old-report"
 	PlanForOtherEpoch        Mutant = "plan-for-other-epoch"
-	OneLimit                        = Mutant(balance.OneLimit)
-	RacksIgnoreRoom                 = Mutant(balance.RacksIgnoreRoom)
-	SharesIgnoreRacks               = Mutant(balance.SharesIgnoreRacks)
+	SizesCountTwice          Mutant = "sizes-count-twice"
+	RacksIgnored             Mutant = "racks-ignored"
 	DeadTargetKeepsSlot      Mutant = "dead-target-keeps-slot"
 	ThrottleCountsNewRecords Mutant = "throttle-counts-new-records"
 	TakeoverKeepsMove        Mutant = "takeover-keeps-move"
@@ -34,12 +33,8 @@ var BalancingMutants = play.Mutants[BalancingProfile]{
 		growingCluster(p)
 		p.Late, p.Kill, p.Absence, p.FaultEvery = true, true, true, 2*time.Second
 	}},
-	{Name: OneLimit, Does: "shares are evened from the same distance on at which that ends", Focus: steady},
-	{Name: RacksIgnoreRoom, Does: "a partition is spread to a rack without room", Focus: func(p *BalancingProfile) {
-		filling(p)
-		p.Racks = 3
-	}},
-	{Name: SharesIgnoreRacks, Does: "a move for shares takes a replica to a rack that has one", Focus: func(p *BalancingProfile) {
+	{Name: SizesCountTwice, Does: "the planner doubles the sizes of the partitions on one broker", Focus: steady},
+	{Name: RacksIgnored, Does: "a move takes a replica to a rack that has one", Focus: func(p *BalancingProfile) {
 		growingCluster(p)
 		p.Racks = 3
 	}},
@@ -84,7 +79,7 @@ func reassigning(p *BalancingProfile) {
 	p.Clients = true
 }
 
-// mutatedPlanner plans instead of the Balancer's own planner, with a changed input or a changed rule. It moves no log between disks.
+// mutatedPlanner plans instead of the Balancer's own planner, with a changed input. It moves no log between disks.
 type mutatedPlanner struct {
 	balance.Planner
 	inherited []metadata.Move // moves that ran when the controller took over
@@ -92,7 +87,6 @@ type mutatedPlanner struct {
 }
 
 func (b *balancer) mutateTakeOver() {
-	b.mutated.Mutate(balance.Mutant(b.w.mutant))
 	b.mutated.inherited, b.mutated.hasty = b.w.controller.committed().Moves(), true
 }
 
@@ -107,7 +101,7 @@ func (b *balancer) mutateRound(img *metadata.Image, round *metadata.Round) {
 		return
 	case DeadTargetKeepsSlot:
 		round.Plan.Cancel = nil
-	case RunningMovesNotCounted, FreeSpaceFromOldReport, NewControllerForgets, RepairDuringOutage, OneLimit, RacksIgnoreRoom, SharesIgnoreRacks:
+	case RunningMovesNotCounted, FreeSpaceFromOldReport, NewControllerForgets, RepairDuringOutage, SizesCountTwice, RacksIgnored:
 		b.mutateInput(img, round.Cluster)
 		round.Plan = b.mutated.Plan(round.Cluster, b.w.controller.now())
 	default:
@@ -152,6 +146,16 @@ func (b *balancer) mutateInput(img *metadata.Image, c *balance.Cluster) {
 			for i := range broker.Disks { // the planner adds what it subtracts, and so gets the reported use
 				broker.Disks[i].LogBytes = placed
 			}
+		}
+	case SizesCountTwice:
+		for i, p := range partitions {
+			if slices.Contains(p.Replicas, c.Brokers[0].ID) {
+				partitions[i].Bytes *= 2
+			}
+		}
+	case RacksIgnored:
+		for i := range c.Brokers {
+			c.Brokers[i].Rack = ""
 		}
 	case NewControllerForgets:
 		c.Moves = slices.DeleteFunc(c.Moves, func(running balance.Running) bool {

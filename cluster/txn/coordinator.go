@@ -40,8 +40,6 @@ type Coordinator struct {
 
 	halt     *halt          // nil unless a backup delays the commits
 	delaying []*transaction // transactions with requests that a halt has delayed, oldest first
-
-	mutant Mutant
 }
 
 // New returns a coordinator without transactional ids. epoch is the leader epoch of its partition.
@@ -100,9 +98,7 @@ func (c *Coordinator) Loaded(view wire.View, now time.Time) Effects {
 		x.inherited = loaded == ongoing || loaded.prepared()
 		if x.state.prepared() {
 			x.marking = &marking{missing: len(x.partitions), due: x.partitions}
-			if c.mutant != LoadForgetsPrepared {
-				t.ready = append(t.ready, x)
-			}
+			t.ready = append(t.ready, x)
 		}
 		c.watch(x)
 	}

@@ -47,7 +47,6 @@
 //	describe.go             what operators see
 //	records.go              the format of the log
 //	config.go               limits and timeouts
-//	mutants.go              deliberate bugs that the simulation must find
 //
 // Other packages have the log (storage), the actors (actors/transaction), and what a marker changes in a partition
 // (cluster/replica).

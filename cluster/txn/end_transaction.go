@@ -57,9 +57,6 @@ func (c *Coordinator) endV1(t *turn, r *request, x *transaction, q *wire.EndTran
 func (c *Coordinator) endV2(t *turn, r *request, x *transaction, q *wire.EndTransaction) {
 	before, hadBefore := x.before()
 	repeated := x.state.complete() && hadBefore && q.Identity == before
-	if c.mutant == RetryEndsNextTransaction && x.state == ongoing && hadBefore && q.Identity == before {
-		q = &wire.EndTransaction{ID: q.ID, Identity: x.identity, Commit: q.Commit, Version: q.Version}
-	}
 	switch {
 	case x.state.prepared():
 		// The answer to EndTxn may have given the producer a new producer id, which the producer may use already. But
@@ -114,7 +111,7 @@ func (c *Coordinator) decideFor(t *turn, r *request, x *transaction, q *wire.End
 // the coordinator must wait for a new producer id.
 func (c *Coordinator) decide(t *turn, x *transaction, commit bool, version wire.TransactionVersion) bool {
 	if version >= wire.TransactionV2 {
-		if x.identity.Epoch >= lastEpoch && c.mutant != ExhaustedEpochWraps {
+		if x.identity.Epoch >= lastEpoch {
 			next, ok := c.producerID(t, x)
 			if !ok {
 				return false

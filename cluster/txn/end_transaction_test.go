@@ -132,10 +132,6 @@ func TestLateEndTxnDoesNotEndNextTransaction(t *testing.T) {
 	p.mustAdd(partitionsOf("a", 0)...)
 	h.expect(late.askEnd(true), wire.ProducerFenced)
 	p.expectState(ongoing)
-	h.c.Mutate(RetryEndsNextTransaction) // a deliberate bug, to show that the checks above can fail
-	if late.askEnd(true); h.c.ids["tx"].state == ongoing {
-		t.Error("with the mutant RetryEndsNextTransaction, the late request did not end the next transaction, want it ended")
-	}
 }
 
 // Neither the timeout nor another producer can abort the transaction after the decision.

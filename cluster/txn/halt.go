@@ -66,7 +66,7 @@ func (c *Coordinator) errUnconfirmed() error {
 // confirmHalt answers the call of Halt once no commit lacks a marker. The state PrepareCommit also covers decisions that
 // are not committed in the log yet, and those of earlier coordinators.
 func (c *Coordinator) confirmHalt(t *turn) {
-	if h := c.halt; h != nil && !h.confirmed && (c.counts[prepareCommit] == 0 || c.mutant == HaltIgnoresMarkers) {
+	if h := c.halt; h != nil && !h.confirmed && c.counts[prepareCommit] == 0 {
 		h.confirmed = true
 		t.answerHalt(h.call, nil)
 	}

@@ -129,7 +129,7 @@ func (c *Coordinator) Written(number uint64, reply *wire.WrittenMarkers, err err
 		x := message.of[i]
 		for j, p := range marker.Partitions {
 			switch outcome := outcomeOf(reply, err, i, j); {
-			case outcome == nil, c.mutant == CompleteWithMarkerMissing:
+			case outcome == nil:
 				x.marking.missing--
 			case errors.Is(outcome, wire.InvalidProducerEpoch):
 				// The partition has a batch or marker of a later producer epoch, so this transaction has ended there.

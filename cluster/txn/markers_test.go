@@ -195,14 +195,3 @@ func TestNextCoordinatorCompletesDecidedTransactions(t *testing.T) {
 		}
 	}
 }
-
-// A mutant is a deliberate bug. It must have an effect, since simulations have to detect it.
-func TestMutantCompletesTransactionWithMissingMarker(t *testing.T) {
-	h := newHarness(t)
-	p := h.producer("tx", wire.TransactionV2)
-	p.mustAdd(partitionsOf("a", 0)...)
-	h.c.Mutate(CompleteWithMarkerMissing)
-	h.refuses = wire.NotLeaderOrFollower
-	p.mustEnd(true)
-	p.expectState(completeCommit)
-}

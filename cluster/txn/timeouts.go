@@ -34,11 +34,7 @@ func (c *Coordinator) act(t *turn, x *transaction) {
 	case x.state == ongoing:
 		// The coordinator aborts as in TransactionV2 even if the producer uses TransactionV1. Such an abort raises the producer epoch, so the
 		// producer cannot continue the transaction.
-		bumped := wire.TransactionV2
-		if c.mutant == TimeoutWithoutBump {
-			bumped = wire.TransactionV1
-		}
-		if c.decide(t, x, false, bumped) {
+		if c.decide(t, x, false, wire.TransactionV2) {
 			t.TimedOut = append(t.TimedOut, x.id)
 		}
 	case x.state.prepared():

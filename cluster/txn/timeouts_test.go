@@ -35,17 +35,6 @@ func TestTransactionIsAbortedAfterItsTimeout(t *testing.T) {
 	}
 }
 
-// TimeoutWithoutBump is a mutant: a deliberate bug, which the simulation must detect. This test checks that the mutant really
-// has the bug.
-func TestMutantAbortsAfterTimeoutWithoutNewEpoch(t *testing.T) {
-	h := newHarness(t)
-	p := h.producer("tx", wire.TransactionV2)
-	p.mustAdd(partitionsOf("a", 0)...)
-	h.c.Mutate(TimeoutWithoutBump)
-	h.pass(2 * time.Minute)
-	h.expectMarkers("[{a 0}] 1001/0 commit=false")
-}
-
 // The timeout of a transaction may expire while there is no coordinator. The producer then has some time to find the
 // next coordinator before the transaction is aborted.
 func TestNextCoordinatorGivesProducersTimeToReturn(t *testing.T) {

@@ -1,7 +1,7 @@
 package play
 
-// Mutant names a deliberate bug, which disables one rule of Troupe. For most mutants, the simulator changes the input or the
-// effects of the rules. Only the packages "txn", "share" and "balance" have code for mutants in the rules themselves.
+// Mutant names a deliberate bug, which disables one rule of Troupe. The simulator changes the input or the effects of the
+// rules, so the rules have no code for mutants.
 type Mutant string
 
 // None disables no rule.

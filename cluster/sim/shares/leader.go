@@ -70,8 +70,7 @@ func (l *leader) begin() {
 		w.Note(l.broker.name, "opens partition %d with %+v", l.number, *s)
 		w.calls++
 		l.opened, l.state = w.calls, s.StateEpoch
-		l.window = share.Open(l.key(), l.epoch, s, reset, w.config)
-		l.window.Mutate(share.Mutant(w.mutant))
+		l.window = share.Open(l.key(), l.epoch, s, reset, w.mutateConfig())
 		l.perform()
 	})
 }
@@ -98,6 +97,9 @@ func (l *leader) fetch(m wire.MemberID, list []wire.AcknowledgedRecords, records
 			if w.mutant != AbortedDelivered {
 				aborted = l.abortedFrom(from)
 			}
+		}
+		if w.mutant == PassesLimit {
+			limit = l.end
 		}
 		share.SkipAborted(batches, sources, aborted)
 		c := l.call(r)
@@ -163,20 +165,7 @@ func (l *leader) perform() {
 		return
 	}
 	if e.Write != nil {
-		w.states.ask(l.process, e.Write, func(s *wire.ShareState, commit uint64) {
-			if l.window != window {
-				return
-			}
-			err := error(wire.RequestTimedOut)
-			if s != nil {
-				err = s.Err
-			}
-			if err == nil {
-				l.written = commit
-			}
-			window.Written(err, l.broker.now())
-			l.perform()
-		})
+		l.write(e.Write)
 	}
 	if e.Check != nil {
 		w.states.ask(l.process, e.Check, func(s *wire.ShareState, _ uint64) {
@@ -194,6 +183,35 @@ func (l *leader) perform() {
 		l.due = e.Deadline
 		w.At(max(e.Deadline.Sub(l.broker.now()), time.Millisecond), l.process, func() { l.tick(window, e.Deadline) })
 	}
+}
+
+// write sends a write of the window to the share coordinator, and passes the outcome to the window.
+func (l *leader) write(q *wire.WriteShareState) {
+	w, window := l.w, l.window
+	written := func(s *wire.ShareState, commit uint64) {
+		if l.window != window {
+			return
+		}
+		err := error(wire.RequestTimedOut)
+		if s != nil {
+			err = s.Err
+		}
+		if err == nil {
+			l.written = commit
+		}
+		if w.mutant == IgnoresFailedWrite {
+			err = nil
+		}
+		window.Written(err, l.broker.now())
+		l.perform()
+	}
+	if w.mutant == AnswersBeforeWrite {
+		early := written
+		w.At(0, l.process, func() { early(&wire.ShareState{}, l.written) })
+		written = func(*wire.ShareState, uint64) {}
+	}
+	l.mutateWrite(q)
+	w.states.ask(l.process, q, written)
 }
 
 // copyDead copies dead letters to the dead letter topic, or only some of them. The leader can fail before it learns that they are copied.
@@ -240,6 +258,7 @@ func (l *leader) reply(a share.Answer) {
 	case a.Call != r.listed:
 		l.ledger.deliver(l, a.Member, a.Acquired)
 		r.reply.acquired = a.Acquired
+	case l.w.mutant == AcceptsFormerLock && wire.Code(a.Err) == wire.InvalidRecordState: // the member gets no error
 	case a.Err != nil:
 		r.reply.ackErr = a.Err
 		l.w.stats.RefusedAcknowledgements++

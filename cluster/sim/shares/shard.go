@@ -53,7 +53,6 @@ func (s *shard) load() {
 	}
 	s.rules = share.NewCoordinator()
 	s.rules.Configure(share.CoordinatorConfig{UpdatesPerSnapshot: 5, CheckpointRecords: 40})
-	s.rules.Mutate(share.Mutant(s.w.mutant))
 	for _, r := range s.records[s.start:] {
 		if err := s.rules.Replay(r); err != nil {
 			s.w.Violate("a record of the state topic cannot be read: %v", err)
@@ -142,6 +141,9 @@ func (s *shard) commit(b *stateBatch) uint64 {
 	s.records = append(s.records, b.records...)
 	if b.ends {
 		s.start = s.mark
+		if s.w.mutant == CheckpointSkipsStates {
+			s.start = len(s.records)
+		}
 	}
 	s.commits++
 	for _, tell := range b.committed {

@@ -34,7 +34,6 @@ func newCoordinator(l *leader) *coordinator {
 	c := &coordinator{w: l.w, loading: true, calls: make(map[txn.Call]func(wire.TransactionReply, error)), rules: txn.New(l.w.config, l.epoch)}
 	c.halts = make(map[txn.Call]func(error))
 	c.appends = appends{leader: l, fail: c.restart}
-	c.rules.Mutate(txn.Mutant(l.w.mutant))
 	c.load(func(b *batch) {
 		for _, r := range b.records {
 			if err := c.rules.Replay(txn.Record(r)); err != nil {
@@ -43,7 +42,11 @@ func newCoordinator(l *leader) *coordinator {
 		}
 	}, func() {
 		c.loading = false
-		c.perform(c.rules.Loaded(l.broker.image, l.broker.clock()))
+		e := c.rules.Loaded(l.broker.image, l.broker.clock())
+		if c.w.mutant == LoadForgetsPrepared {
+			e.Sends = nil
+		}
+		c.perform(e)
 	})
 	return c
 }
@@ -89,7 +92,7 @@ func (c *coordinator) handle(q wire.TransactionRequest, answer func(wire.Transac
 	id := txn.Call(c.w.lastCall)
 	c.calls[id] = answer
 	c.order = append(c.order, id)
-	c.perform(c.rules.Handle(q, id, c.leader.broker.image, c.leader.broker.clock()))
+	c.perform(c.rules.Handle(c.mutateRequest(q), id, c.leader.broker.image, c.leader.broker.clock()))
 	if end, ok := q.(*wire.EndTransaction); ok && c.w.profile.Cuts && c.calls[id] != nil {
 		c.checkDelay(end, id)
 	}
@@ -167,6 +170,11 @@ func (c *coordinator) sendMarkers(s txn.Send) {
 	c.w.stats.Markers += int64(len(s.Markers.Markers))
 	b := c.leader.broker
 	b.send(s.To, func(to *broker, answer func(*wire.WrittenMarkers)) { to.writeMarkers(&s.Markers, answer) }, func(reply *wire.WrittenMarkers, err error) {
+		if err == nil && c.w.mutant == CompleteWithMarkerMissing {
+			for _, m := range reply.Markers {
+				clear(m.Errs)
+			}
+		}
 		if !c.over {
 			c.perform(c.rules.Written(s.Number, reply, err, b.image, b.clock()))
 		}

@@ -56,6 +56,11 @@ func (c *coordinator) halt(q *wire.HaltTransactions, done func(error)) {
 	switch {
 	case q.Release:
 		c.perform(c.rules.Release(q.Cut, id, view, now))
+	case w.mutant == HaltIgnoresMarkers:
+		confirm := c.halts[id]
+		c.halts[id] = func(error) {}
+		c.perform(c.rules.Halt(q.Cut, id, view, now))
+		confirm(nil)
 	case w.mutant == HaltTooLong:
 		c.perform(c.rules.Halt(q.Cut, id, view, now.Add(wire.LongestHalt/2)))
 	default:

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/cluster/sim/play"
-	"github.com/troupe-mq/troupe/cluster/txn"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -17,17 +16,15 @@ const (
 	MarkerBeforeDecision      Mutant = "marker-before-decision-committed"
 	MarkerOfOlderCoordinator  Mutant = "marker-of-older-coordinator"
 	RetriedMarkerRefused      Mutant = "retried-marker-refused"
-	CompleteWithMarkerMissing        = Mutant(txn.CompleteWithMarkerMissing)
-	LoadForgetsPrepared              = Mutant(txn.LoadForgetsPrepared)
+	CompleteWithMarkerMissing Mutant = "complete-with-a-marker-missing"
+	LoadForgetsPrepared       Mutant = "load-forgets-prepared"
 	LSOPastOpen               Mutant = "lso-past-open"
 	LSOPastUncommittedMarker  Mutant = "lso-past-uncommitted-marker"
 	AbortNotIndexed           Mutant = "abort-not-indexed"
 	CutKeepsIndex             Mutant = "cut-keeps-index"
 	SnapshotForgetsOpen       Mutant = "snapshot-forgets-open"
 	GuardSurvivesMarker       Mutant = "guard-survives-marker"
-	TimeoutWithoutBump               = Mutant(txn.TimeoutWithoutBump)
-	RetryEndsNextTransaction         = Mutant(txn.RetryEndsNextTransaction)
-	ExhaustedEpochWraps              = Mutant(txn.ExhaustedEpochWraps)
+	RetryEndsNextTransaction  Mutant = "retry-ends-next-transaction"
 	PendingOffsetsVisible     Mutant = "pending-offsets-visible"
 	OffsetsInMarkerOrder      Mutant = "offsets-in-marker-order"
 	StableFetchIgnoresPending Mutant = "stable-fetch-ignores-pending"
@@ -35,7 +32,7 @@ const (
 	MarkerCompactedBeforeData Mutant = "marker-compacted-before-data"
 
 	NoHalt                     Mutant = "no-halt"
-	HaltIgnoresMarkers                = Mutant(txn.HaltIgnoresMarkers)
+	HaltIgnoresMarkers         Mutant = "halt-ignores-markers"
 	HaltSurvivesCoordinator    Mutant = "halt-survives-coordinator"
 	ReplacedCoordinatorTrusted Mutant = "replaced-coordinator-trusted"
 	ExpiredHaltConfirmed       Mutant = "expired-halt-confirmed"
@@ -77,9 +74,7 @@ var Mutants = play.Mutants[Profile]{
 			p.OldClients, p.Lossy, p.Late = true, true, true
 		},
 	},
-	{Name: TimeoutWithoutBump, Does: "a timeout aborts a transaction without fencing its producer"},
 	{Name: RetryEndsNextTransaction, Does: "a late EndTxn ends the next transaction"},
-	{Name: ExhaustedEpochWraps, Does: "a producer keeps its producer id after the highest epoch"},
 	{Name: PendingOffsetsVisible, Does: "a new coordinator of groups treats the offsets of open transactions as committed"},
 	{Name: OffsetsInMarkerOrder, Does: "offset commits take effect in the order in which their transactions end, not in the order of the log"},
 	{Name: StableFetchIgnoresPending, Does: "a member begins at an offset that an open transaction is about to change", Focus: func(p *Profile) {
@@ -119,6 +114,20 @@ var Mutants = play.Mutants[Profile]{
 		p.Move, p.SlowCuts = true, 0
 	}},
 	{Name: RestoreLeavesOpen, Does: "a restore does not abort the open transactions", Focus: cutting},
+}
+
+// mutateRequest gives a late EndTxn the epoch of the producer's next transaction.
+func (c *coordinator) mutateRequest(q wire.TransactionRequest) wire.TransactionRequest {
+	end, ok := q.(*wire.EndTransaction)
+	if !ok || c.w.mutant != RetryEndsNextTransaction || end.Version < wire.TransactionV2 {
+		return q
+	}
+	next := *end
+	next.Identity.Epoch++
+	if present := c.describe(end.ID); present.State == wire.TransactionOngoing && present.Identity == next.Identity {
+		return &next
+	}
+	return q
 }
 
 // cutting enables cuts among busy clients. It disables the faults that make most cuts fail.
