@@ -175,10 +175,7 @@ func (p *process) apply(partition int) {
 	case r.log.truncating:
 		r.imageChanged = true
 	case replica.Outranks(r.epoch, state.LeaderEpoch) && state.Leader == p.machine.id:
-		if !r.yieldsToTier() {
-			r.lead(p.leadership(partition, &state))
-			r.followTier()
-		}
+		r.lead(p.leadership(partition, &state))
 	case replica.Outranks(r.epoch, state.LeaderEpoch):
 		r.follow(state.Leader, state.LeaderEpoch, true)
 	case r.follower != nil && r.epoch == state.LeaderEpoch && !r.confirmed:
@@ -186,7 +183,6 @@ func (p *process) apply(partition int) {
 		r.performFollowing(r.follower.Confirm())
 	case r.leader != nil && r.epoch == state.LeaderEpoch:
 		r.changed(p.leadership(partition, &state))
-		r.followTier()
 	}
 }
 
@@ -241,8 +237,6 @@ func (p *process) leadership(partition int, state *wire.Partition) replica.Leade
 		Fsync: !w.profile.Replicated, MaxLag: w.profile.MaxLag,
 	}
 	l.UncleanEpoch = p.image.UncleanEpoch(w.topic, int32(partition))
-	head, _ := p.image.Tier(w.topicPartition(partition))
-	l.TierEnd = head.End
 	l.MinISR = p.image.MinISR(w.topic, int32(partition))
 	for _, b := range state.Replicas {
 		r, _ := p.image.Registration(b)

@@ -50,7 +50,6 @@ func (p *producer) scheduleNext() {
 			return
 		}
 		q := &request{of: p, b: batch{producer: p.id, sequence: p.sequence, count: int32(1 + p.w.Random.IntN(3))}}
-		q.b.kind, q.b.time = p.nextKind(), p.w.Now().Milliseconds()
 		p.sequence = p.sequence.Next(q.b.count)
 		p.current = q
 		p.send(q)
@@ -145,7 +144,7 @@ func (p *process) produce(q *request) {
 	appended := *q
 	appended.b.base, appended.b.epoch, appended.offset = r.log.cache.end, r.epoch, r.log.cache.end
 	r.log.cache.append(appended.b)
-	applyBatch(r.producers, appended.b)
+	r.producers.Appended(producerBatch(appended.b), appended.offset, 0)
 	p.machine.w.stats.Appends++
 	r.note("appends %+v", appended.b)
 	effects := r.leader.Appended(appended.b.next(), p.machine.clock())

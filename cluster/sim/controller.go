@@ -45,7 +45,7 @@ func (c *controller) committed() *metadata.Image { return c.images[len(c.images)
 func (c *controller) now() time.Time { return play.Epoch.Add(c.w.Now()) }
 
 func (c *controller) env() metadata.Env {
-	env := metadata.Env{
+	return metadata.Env{
 		Now: c.now(), Self: 1, NewTopicID: topicID,
 		Silent: func(id wire.BrokerID) bool {
 			// While w.truths is empty, the cluster is being created. No broker has sent a heartbeat yet, but none counts as silent.
@@ -53,10 +53,6 @@ func (c *controller) env() metadata.Env {
 		},
 		JustStarted: func(id wire.BrokerID) bool { return c.w.mutant != ElectWithoutComparing && c.live.JustStarted(id) },
 	}
-	if t := c.w.tiers; t != nil {
-		env.NewTopicID, env.Static = t.newID, storeSettings
-	}
-	return env
 }
 
 // decideAtOnce carries out a command and commits the decision without delay. Only the creation of the cluster uses it.
@@ -88,10 +84,6 @@ func (c *controller) createTopic(p Profile) wire.TopicID {
 	}
 	if p.Unclean {
 		topic.Configs = append(topic.Configs, set("unclean.leader.election.enable", "true"))
-	}
-	if t := c.w.tiers; t != nil {
-		topic.Configs = append(topic.Configs, set("remote.log.delete.on.disable", "true"),
-			set("remote.storage.enable", strconv.FormatBool(!t.profile.Switch)))
 	}
 	created := c.decideAtOnce(metadata.CreateTopics{Topics: []wire.NewTopic{topic}}).([]wire.CreatedTopic)
 	if created[0].Err != nil {
@@ -160,9 +152,6 @@ func (c *controller) commit() {
 	}
 	if b := c.w.balancer; b != nil {
 		b.committed(before, d.img)
-	}
-	if t := c.w.tiers; t != nil {
-		t.committed(d.img)
 	}
 	d.reply()
 }

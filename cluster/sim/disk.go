@@ -15,8 +15,6 @@ type batch struct {
 	epoch    wire.LeaderEpoch // leader epoch in which the batch was appended
 	producer wire.ProducerID
 	sequence wire.Sequence
-	kind     batchKind
-	time     int64 // when the producer made the batch, in milliseconds since the start of the simulation
 }
 
 // next returns the offset after the batch.
@@ -26,7 +24,6 @@ func (b batch) next() wire.Offset { return b.base + wire.Offset(b.count) }
 type content struct {
 	start, end wire.Offset
 	batches    []batch
-	producers  []wire.ProducerBatch // state before the first batch; only worlds with tiered storage load it
 	// verified is the offset below which a check has found the batches equal to the committed ones. The next check starts there.
 	verified wire.Offset
 }
@@ -38,12 +35,6 @@ func (c *content) lastEpoch() wire.LeaderEpoch {
 	}
 	return c.batches[len(c.batches)-1].epoch
 }
-
-// StartOffset implements tier.LocalLog.
-func (c *content) StartOffset() wire.Offset { return c.start }
-
-// EndOffset implements tier.LocalLog.
-func (c *content) EndOffset() wire.Offset { return c.end }
 
 // EpochEnd implements replica.Epochs.
 func (c *content) EpochEnd(epoch wire.LeaderEpoch) wire.EpochEnd {
@@ -98,7 +89,6 @@ func (c *content) reset(to wire.Offset) {
 
 func (c *content) advanceStart(to wire.Offset) {
 	c.start = max(c.start, to)
-	c.producers = c.producersAt(c.start).Snapshot()
 	c.batches = c.batches[c.index(c.start):]
 }
 
@@ -183,7 +173,6 @@ func (r *replicaActor) requestTruncation(t *replica.Truncation, done func()) {
 	w.At(w.syncTime(), &r.process.Process, func() {
 		if t.Reset {
 			l.cache.reset(t.To)
-			l.cache.producers = decodeProducers(t.Producers)
 			l.startLost = false
 		} else {
 			l.cache.truncate(t.To)
@@ -192,9 +181,6 @@ func (r *replicaActor) requestTruncation(t *replica.Truncation, done func()) {
 		l.flushed = min(l.flushed, l.cache.end)
 		if t.Reset {
 			l.flushed = l.cache.end
-			if w.mutant == EmptyLogBeforeProducers {
-				l.durable.producers = nil
-			}
 		}
 		l.truncating = false
 		w.stats.Truncations++

@@ -33,8 +33,7 @@
 //	go test ./cluster/sim -run Protocol -sim.seeds 50000 -timeout 2h  50,000 seeds
 //
 // RunBalancing adds the planner to such a cluster, with sizes, racks, disks and late reports (balancing.go). Its tests are in
-// package balancing. RunTiering adds tiered storage, with a bucket whose calls fail, hang and arrive late (tiering.go). Its
-// tests are in package tiering.
+// package balancing.
 //
 // Start with world.go. Then read replica.go, which takes the place of the replica actor, and truth.go. The schedule and the
 // randomness are in package play. Package groups simulates Kafka's groups, package transactions simulates transactions,

@@ -14,9 +14,7 @@ import (
 // that all logs become equal.
 const calmProducing = 12 * time.Second
 
-func (w *World) producersStopped() bool {
-	return w.Now() > w.profile.healing()+calmProducing || w.tiers != nil && w.tiers.topicDeleted
-}
+func (w *World) producersStopped() bool { return w.Now() > w.profile.healing()+calmProducing }
 
 // fault injects one of the faults that the profile enables.
 func (w *World) fault() {

@@ -100,9 +100,6 @@ func (m *machine) start(creating bool) {
 	}
 	p.heartbeat()
 	p.inquire()
-	if t := m.w.tiers; t != nil {
-		t.startJobs(p)
-	}
 }
 
 // stop ends the process as kill -9 does: the page cache keeps unsynced records.

@@ -260,7 +260,7 @@ func (r *replicaActor) truncate(t *replica.Truncation) {
 	}
 	follower := r.follower
 	r.requestTruncation(t, func() {
-		if follower != nil && r.follower == follower && r.running() {
+		if r.follower == follower && r.running() {
 			r.performFollowing(follower.Truncated(r.followerLog()))
 			r.watermark = follower.HighWatermark()
 		}
@@ -273,10 +273,6 @@ func (r *replicaActor) truncate(t *replica.Truncation) {
 
 // loadProducers rebuilds the state of the producers from the log.
 func (r *replicaActor) loadProducers() {
-	if r.w.tiers != nil {
-		r.producers = r.log.cache.producersAt(r.log.cache.end)
-		return
-	}
 	r.producers = replica.NewProducers()
 	for _, b := range r.log.cache.batches {
 		r.producers.Appended(producerBatch(b), b.base, 0)
@@ -284,7 +280,7 @@ func (r *replicaActor) loadProducers() {
 }
 
 func producerBatch(b batch) replica.Batch {
-	return replica.Batch{Producer: b.producer, Sequence: b.sequence, Count: b.count, Transactional: b.kind != plain}
+	return replica.Batch{Producer: b.producer, Sequence: b.sequence, Count: b.count}
 }
 
 // lateCheckpoint returns the high watermark that a stopped process leaves in its checkpoint. The checkpoint may be older than the

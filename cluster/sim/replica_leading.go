@@ -20,9 +20,7 @@ func (r *replicaActor) perform(effects replica.Effects) {
 		r.acknowledgeParked()
 	}
 	for _, d := range effects.Send {
-		if !r.prepareReset(d) {
-			r.process.send(d.To, d.Message, nil)
-		}
+		r.process.send(d.To, d.Message, nil)
 	}
 	if effects.Stream {
 		r.stream()

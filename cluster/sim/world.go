@@ -25,7 +25,6 @@ type World struct {
 	stats      Stats
 
 	balancer *balancer // nil unless the world simulates the planner; see balancing.go
-	tiers    *tiers    // nil unless the world simulates tiered storage; see tiering.go
 
 	inquiries uint64 // number of inquiries so far, and id of the newest one; see inquiry.go
 }
