@@ -47,4 +47,9 @@ const (
 	PendingOffsetsVisible = false // clients can read the offsets of a transaction that is still open
 	LastOffsetsNotLoaded  = false // a new coordinator does not read the last batch of its log, so the last commits are lost
 	OffsetsAnsweredEarly  = false // a group gets the answer to a commit before the offsets are in the log
+
+	// Tiered storage. The virtual cluster must find these bugs (bench/testbed/virtual/tiering_test.go), not troupe chaos.
+
+	HeadBeforeObjects = false // a leader commits a head before the store has its manifest
+	SweepDuringBackup = false // a leader deletes objects of its tier while a backup runs
 )

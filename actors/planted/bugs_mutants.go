@@ -40,6 +40,9 @@ var (
 	PendingOffsetsVisible = is("pending-offsets-visible")
 	LastOffsetsNotLoaded  = is("last-offsets-not-loaded")
 	OffsetsAnsweredEarly  = is("offsets-answered-early")
+
+	HeadBeforeObjects = is("head-before-objects")
+	SweepDuringBackup = is("sweep-during-backup")
 )
 
 // Pause sleeps, so that a fault can hit a broker between two steps.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/troupe-mq/troupe/actors/planted"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/cluster/twin"
 	"github.com/troupe-mq/troupe/storage/remote"
@@ -55,7 +56,8 @@ func (v *visit) sweep() error {
 		waited[remote.GroupOf(n.Sequence)] = true
 	}
 	due := full || late || kept || len(waited) > 0 || v.head != s.head
-	if !due || now.Sub(s.at) < interval/2 || v.image.Backups().Running {
+	backingUp := v.image.Backups().Running && !planted.SweepDuringBackup
+	if !due || now.Sub(s.at) < interval/2 || backingUp {
 		return nil
 	}
 	s.at = now

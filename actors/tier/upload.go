@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"github.com/troupe-mq/troupe/actors/planted"
 	"github.com/troupe-mq/troupe/cluster/tier"
 	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/remote"
@@ -51,6 +52,9 @@ func (v *visit) upload() (more bool, err error) {
 		return false, err
 	}
 	x, err := m.Extend(&v.head, u, v.pages, tier.PageChunks)
+	if err == nil && planted.HeadBeforeObjects {
+		return false, errors.Join(v.commit(x.Proposal), v.folder.Put(v.ctx, &x))
+	}
 	if err == nil {
 		err = v.put(0, func() error { return v.folder.Put(v.ctx, &x) })
 	}

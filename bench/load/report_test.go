@@ -91,9 +91,11 @@ func TestMutantsScenarioHasEveryPlantedBug(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first is no bug: a correct partition tolerates repeated markers. The virtual cluster finds the other two.
+	others := []string{"markers-repeated", "head-before-objects", "sweep-during-backup"}
 	var planted, known []string
 	for _, match := range regexp.MustCompile(`= is\("(.*)"\)`).FindAllSubmatch(switches, -1) {
-		if name := string(match[1]); name != "markers-repeated" { // no bug: a correct partition tolerates repeated markers
+		if name := string(match[1]); !slices.Contains(others, name) {
 			planted = append(planted, name)
 		}
 	}

@@ -118,7 +118,7 @@ var mayImport = map[string][]string{
 	},
 	"actors/twin": {"wire", "storage/objects", "cluster/twin", "cluster/metadata", "cluster/settings", "actors/system", "actors/controller"},
 	"actors/tier": {
-		"cluster/twin", "actors/twin",
+		"cluster/twin", "actors/twin", "actors/planted",
 		"wire", "storage", "storage/objects", "storage/remote", "cluster/tier", "cluster/metadata", "cluster/settings", "actors/system", "actors/replica", "actors/controller",
 	},
 	"actors/observer": {"wire", "storage", "storage/disk", "cluster/explain", "actors/system", "actors/replica"},

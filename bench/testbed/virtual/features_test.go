@@ -34,6 +34,7 @@ type features struct {
 	Compaction, Retention, Tiering bool
 	Backups, Standby, Balancing    bool
 	Registry                       bool
+	BackupsBesideTiers             bool // backup.url is the store of the tiers; no seed chooses this
 	NewProtocols                   bool // KIP-848 for groups, and KIP-890 for transactions
 }
 
@@ -76,6 +77,9 @@ func (f features) settings() map[string]string {
 	}
 	if f.Backups {
 		settings["backup.url"] = backupURL
+	}
+	if f.BackupsBesideTiers {
+		settings["backup.url"] = tierURL
 	}
 	if f.Balancing {
 		settings["balance.mode"], settings["balance.settle.ms"], settings["balance.gone.ms"] = "full", "5000", "15000"
