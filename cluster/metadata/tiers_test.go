@@ -50,3 +50,25 @@ func TestOnlyPresentLeaderMovesHeadAndSnapshotKeepsIt(t *testing.T) {
 		t.Errorf("ForgetTiers = %v, want no error and no dropped tier afterwards", err)
 	}
 }
+
+// A command of a leader can arrive after an operator has turned tiering off, or has deleted the topic.
+func TestPartitionWithoutTieringHasNoTierAndRefusesCommands(t *testing.T) {
+	c := clusterWithStore(t)
+	plain := c.mustCreate("plain", 1, 1)
+	tiered := c.mustCreate("tiered", 1, 1, "remote.storage.enable", "true")
+	state := c.partition(plain, 0)
+	for name, tp := range map[string]wire.TopicPartition{
+		"topic without tiering": {Topic: plain},
+		"unknown topic":         {Topic: c.newTopicID()},
+		"unknown partition":     {Topic: tiered, Partition: 1},
+		"negative partition":    {Topic: tiered, Partition: -1},
+	} {
+		if head, ok := c.img.Tier(tp); ok {
+			t.Errorf("%s: Tier = %+v, true; want false", name, head)
+		}
+		d := AdvanceTier{TierLeader{tp, state.Leader, state.LeaderEpoch}, new(tier.Head).Skip(5)}.Decide(c.img, c.env)
+		if err, _ := d.Reply.(error); !errors.Is(err, wire.NotLeaderOrFollower) || len(d.Records) > 0 {
+			t.Errorf("%s: decision = %+v, want NOT_LEADER_OR_FOLLOWER and no records", name, d)
+		}
+	}
+}

@@ -55,3 +55,16 @@ func TestEpochEndsWhereNextEpochBegins(t *testing.T) {
 		}
 	}
 }
+
+func TestChunksEndAtMissingPage(t *testing.T) {
+	p := newPartition(t, 4, 1)
+	m := p.manifest()
+	delete(p.objects, m.Entries[0].Object)
+	var got []error
+	for _, err := range m.Chunks(0, p.head.End, p.pages, nil) {
+		got = append(got, err)
+	}
+	if len(got) != 1 || !errors.Is(got[0], errMissing) {
+		t.Errorf("results of Chunks = %v, want only the error of the page", got)
+	}
+}
