@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// longestWaitInUpdate limits the wait of a record while Kubernetes replaces the pods, even if DNS caches their addresses.
+// longestWaitInUpdate limits the wait of a record while Kubernetes replaces or adds pods, even if DNS caches their addresses.
 const longestWaitInUpdate = 5 * time.Second
 
 const awaitPods = "kubectl rollout status statefulset/troupe"
@@ -257,7 +257,9 @@ func (c chart) checkScaling(tr *traffic) {
 			c.t.Fatalf("id of the broker on the volume of a removed one = %s, want a new id", id)
 		}
 		c.run(troupe + "topic reassign traffic --yes --brokers 1,2,3," + id)
-		tr.check("a fourth broker")
+		if wait := tr.check("a fourth broker"); wait > longestWaitInUpdate {
+			c.t.Errorf("longest wait of a record while a broker is added = %v, want at most %v", wait, longestWaitInUpdate)
+		}
 		c.run(troupe + "cluster remove-broker --yes " + id)
 		c.await("kubectl logs troupe-3 | grep 'use an empty directory'") // the restarted container must not join again
 		c.upgrade("--set replicaCount=3")

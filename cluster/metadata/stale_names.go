@@ -32,13 +32,17 @@ type BrokerLocated struct {
 }
 
 // locate returns the record with the IP address of a broker that registers, if there is one to store. The parameter "old" is
-// the previous registration, or nil for a new broker, whose name no client has used yet.
+// the previous registration, or nil for a new broker.
 func (c RegisterBroker) locate(img *Image, old *broker) []Record {
 	if c.IP == "" || img.metadataVersion() < versionStaleNames {
 		return nil
 	}
 	located := &BrokerLocated{Broker: c.ID, Incarnation: c.Incarnation, IP: c.IP}
-	if old != nil {
+	if old == nil {
+		// Clients learn the name of a new pod before the DNS does, and a removed broker may have had that name. A cluster
+		// without topics has no producers that could wait.
+		located.StaleName = c.NewPod && img.topics.len() > 0
+	} else {
 		replaced := c.NewPod && old.Incarnation != c.Incarnation
 		located.StaleName = old.StaleName || old.IP != c.IP || replaced // an unknown former address may have been another one
 	}

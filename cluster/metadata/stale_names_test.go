@@ -39,7 +39,7 @@ func TestNameIsStaleAfterChangeOfAddressOrPod(t *testing.T) {
 		processes []process
 		want      bool
 	}{
-		"new broker":                  {[]process{{"10.0.0.1", true}}, false},
+		"new broker, no topics":       {[]process{{"10.0.0.1", true}}, false},
 		"same address":                {[]process{{"10.0.0.1", true}, {"10.0.0.1", false}}, false},
 		"another address":             {[]process{{"10.0.0.1", false}, {"10.0.0.2", false}}, true},
 		"new pod at the same address": {[]process{{"10.0.0.1", true}, {"10.0.0.1", true}}, true},
@@ -57,6 +57,19 @@ func TestNameIsStaleAfterChangeOfAddressOrPod(t *testing.T) {
 		}
 		if got := c.img.hasStaleName(2); got != tc.want {
 			t.Errorf("%s: stale name = %t, want %t", name, got, tc.want)
+		}
+	}
+}
+
+func TestNameOfNewBrokerIsStaleOnlyInPodThatJoinsClusterWithTopics(t *testing.T) {
+	for _, newPod := range []bool{false, true} {
+		c := newCluster(t, 3)
+		c.assigned()
+		r := registration(4, 1)
+		r.IP, r.NewPod = "10.0.0.4", newPod
+		c.do(r)
+		if got := c.img.hasStaleName(4); got != newPod {
+			t.Errorf("stale name of a fourth broker with NewPod %t = %t, want %t", newPod, got, newPod)
 		}
 	}
 }
