@@ -187,7 +187,11 @@ func TestDebUpgradeSavesFilesOfServiceInPrivateTmp(t *testing.T) {
 			tr := m.serveTraffic("log.dirs=/tmp/kraft-combined-logs\nbackup.url=file:///var/tmp\nremote.storage.url=file:///var/tmp")
 			m.run("troupe topic create tiered --config remote.storage.enable=true --config local.retention.ms=1s && seq 1000 | troupe produce tiered")
 
+			m.run("systemd-run --unit backup-troupe --property PrivateTmp=yes --property Type=exec sleep infinity")
+			m.run("runuser --user nobody -- mkdir --parents /tmp/systemd-private-0-troupe.service-forged/tmp")
+
 			t.Log(m.install(newRelease, "WARNING: The service", "log.dirs=/tmp/kraft-combined-logs", "s /tmp is now "+c.savedIn+"/troupe-saved."))
+			m.run("ls -d /tmp/systemd-private-*-backup-troupe.service-*/tmp /tmp/*-forged/tmp") // these are not the service's
 			savedTmp := m.run("dirname " + c.savedIn + "/troupe-saved.*/kraft-combined-logs")
 			tr.check("the upgrade of the package")
 			m.expect("troupe doctor || true", "/tmp/kraft-combined-logs: the system cleans /tmp", "/var/tmp: the system cleans /var/tmp")

@@ -16,15 +16,17 @@ temporary_settings() {
 save_private() {
     for private in "$1"/systemd-private-*-troupe.service-*/tmp; do
         [ -d "$private" ] || continue
-        # Every user can create such a name, but only systemd creates it as root.
-        [ -n "$(find "${private%/tmp}" -maxdepth 0 -type d -user root)" ] || continue
+        # The first star stands for the boot id. The pattern also matches other services, such as backup-troupe.service.
+        case ${private#"$1"/systemd-private-*-} in troupe.service-*) ;; *) continue ;; esac
+        # Every user can create such a name, but only systemd creates it as root, and closes it to others.
+        [ -n "$(find "${private%/tmp}" -maxdepth 0 -type d -user root -perm 700)" ] || continue
         [ -n "$named" ] || [ -n "$(ls -A "$private")" ] || continue
         # Between two mounts, mv would copy the files and delete those that the broker uses.
         parent=$1
         [ "$(mount_of "$1")" != "$(mount_of /var/lib)" ] || parent=/var/lib
         if saved=$(mktemp -d "$parent/troupe-saved.XXXXXX") && mv -T "$private" "$saved"; then
-            chown troupe:troupe "$saved"
             chmod 0750 "$saved"
+            chown troupe:troupe "$saved" # last, since the new owner can replace the directory with a link
             echo "The service's $1 is now $saved."
         else
             echo "The service's $1 could not be saved. Copy $private BEFORE the service stops."
@@ -61,7 +63,7 @@ case "$1:$2" in
 configure: | 1:*) # first installation: dpkg passes no old version, and rpm passes the number of installed versions
     echo "Configure the broker in /etc/troupe/server.properties, then start it: systemctl enable --now troupe"
     ;;
-configure:* | 2:*)
+configure:* | [2-9]:*)
     echo "A running broker keeps its old version until you restart it: systemctl restart troupe"
     warn_of_temporary_directories >&2
     ;;
