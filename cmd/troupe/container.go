@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"io/fs"
 	"os"
 	"path"
@@ -15,17 +16,18 @@ import (
 // With "docker exec" or "kubectl exec", a command runs beside a broker whose listeners can have any port and any name. The command
 // has the same variables and files as this broker, so it works out the address from them.
 
-// containerBroker returns the configuration of the broker that runs in the same container, or false if there is none. The parameter
-// "processes" is /proc.
-func containerBroker(environ []string, processes fs.FS) (config.Config, bool) {
+// containerBroker returns the configuration of the broker that runs in the same container, or false unless there is exactly one.
+// The parameter "processes" is /proc.
+func containerBroker(environ []string, processes fs.FS) (_ config.Config, found bool) {
 	if processes == nil || !config.IsImage(environ) {
 		return config.Config{}, false
 	}
+	var cfg config.Config
 	files, _ := fs.Glob(processes, "[0-9]*/cmdline") // the pattern is valid
 	for _, file := range files {
 		line, _ := fs.ReadFile(processes, file) // empty if the process has ended
 		args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
-		if len(args) < 2 || path.Base(args[0]) != "troupe" || args[1] != "broker" {
+		if len(args) < 2 || path.Base(args[0]) != "troupe" || args[1] != "broker" || !hasSameMounts(processes, path.Dir(file)) {
 			continue
 		}
 		var flags brokerFlags
@@ -34,10 +36,20 @@ func containerBroker(environ []string, processes fs.FS) (config.Config, bool) {
 		if cmd.ParseFlags(args[2:]) != nil || flags.isReady || flags.check {
 			continue
 		}
-		cfg, err := flags.load(cmd, environ)
-		return cfg, err == nil
+		loaded, err := flags.load(cmd, environ)
+		if err != nil || found {
+			return config.Config{}, false
+		}
+		cfg, found = loaded, true
 	}
-	return config.Config{}, false
+	return cfg, found
+}
+
+// hasSameMounts reports whether a process runs in the same container. With "docker run --pid host", a command also sees other brokers.
+func hasSameMounts(processes fs.FS, id string) bool {
+	own, _ := fs.ReadFile(processes, "self/mountinfo")
+	other, _ := fs.ReadFile(processes, id+"/mountinfo") // empty if the process has ended
+	return bytes.Equal(own, other)
 }
 
 // supplyContainerBroker changes the default of --bootstrap to the broker in the same container, and reports whether there is such a

@@ -40,6 +40,24 @@ func TestCommandInContainerFindsItsBroker(t *testing.T) {
 	expect("of-other", "troupe broker")
 }
 
+func TestOnlySingleBrokerOfSameContainerChangesDefault(t *testing.T) {
+	broker := &fstest.MapFile{Data: []byte("troupe\x00broker\x00")}
+	own, other := &fstest.MapFile{Data: []byte("21 20 0:1 / /")}, &fstest.MapFile{Data: []byte("31 30 0:2 / /")}
+	for name, c := range map[string]struct {
+		first, second *fstest.MapFile
+		want          bool
+	}{
+		"both elsewhere": {other, other, false},
+		"one elsewhere":  {other, own, true},
+		"both here":      {own, own, false},
+	} {
+		processes := fstest.MapFS{"self/mountinfo": own, "1/cmdline": broker, "1/mountinfo": c.first, "2/cmdline": broker, "2/mountinfo": c.second}
+		if _, found := containerBroker([]string{"TROUPE_IMAGE_ROOT="}, processes); found != c.want {
+			t.Errorf("two brokers, %s: found = %t, want %t", name, found, c.want)
+		}
+	}
+}
+
 func TestBrokerOutsideOfImageChangesNoDefault(t *testing.T) {
 	processes := fstest.MapFS{"1/cmdline": {Data: []byte("troupe\x00broker\x00")}}
 	if _, found := containerBroker(nil, processes); found {
