@@ -70,6 +70,16 @@ func (c *Cluster) Reports() bool {
 	return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Reported != nil })
 }
 
+// MarkInContainer notes that the client runs in the container of a broker. The remedies then assume that all brokers run in containers.
+func (c *Cluster) MarkInContainer() {
+	c.InContainer = true
+	for i := range c.Brokers {
+		if machine := c.Brokers[i].Reported; machine != nil {
+			machine.InContainer = true
+		}
+	}
+}
+
 // maxPartitions limits the number of findings about single partitions, for each topic and problem. If more partitions
 // have the problem, one further finding says how many more.
 const maxPartitions = 3
@@ -125,10 +135,15 @@ func checkBroker(b *Broker, c *Cluster) []Finding {
 	}
 	if !b.Online {
 		advice, command := explain.LostBroker(wire.BrokerID(b.ID), c.NoController == "", b.Unremovable)
-		return []Finding{{
+		f := Finding{
 			Subject: name, Problem: fmt.Sprintf("the broker is %s; if it is lost permanently, %s: %q", b.State, advice, command),
 			Mend: "sudo systemctl restart troupe", Where: "shell on the machine of " + name,
-		}}
+		}
+		if c.InContainer {
+			f.Mend = "docker restart CONTAINER"
+			f.Where += `; in Kubernetes, "kubectl describe pod POD" shows why the broker does not run`
+		}
+		return []Finding{f}
 	}
 	return append(checkAddress(b, c), checkConcerns(name, b.Concerns)...)
 }

@@ -22,7 +22,8 @@ type Machine struct {
 	Strays  []wire.Stray
 	Tiered  bool // the broker may have replicas of tiered topics
 
-	Temporary []Temporary
+	Temporary   []Temporary
+	InContainer bool // the broker runs in a container, where only volumes keep files
 }
 
 // Disk has the facts about a log directory and about its file system.
@@ -82,7 +83,7 @@ func checkMachine(m *Machine, concerns wire.Concerns) (findings []Finding) {
 		})
 	}
 	for i := range m.Disks {
-		findings = append(findings, checkDisk(&m.Disks[i], m.Tiered, concerns)...)
+		findings = append(findings, checkDisk(&m.Disks[i], m, concerns)...)
 		if at := slices.IndexFunc(m.Disks[:i], func(d Disk) bool { return d.Device != 0 && d.Device == m.Disks[i].Device }); at >= 0 {
 			findings = append(findings, Finding{
 				Subject: m.Disks[i].Path, Problem: "the directory is on the same disk as " + m.Disks[at].Path + ", so it adds neither speed nor safety",
@@ -110,7 +111,7 @@ func checkMachine(m *Machine, concerns wire.Concerns) (findings []Finding) {
 	return findings
 }
 
-func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding) {
+func checkDisk(d *Disk, m *Machine, concerns wire.Concerns) (findings []Finding) {
 	add := func(f Finding) {
 		f.Subject = d.Path
 		findings = append(findings, f)
@@ -125,12 +126,15 @@ func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding
 	case d.Journal != nil:
 		add(damagedJournal(d))
 	}
-	const elsewhere = "log.dirs=/var/lib/troupe"
+	elsewhere, where := "log.dirs=/var/lib/troupe", "configuration of the broker"
+	if m.InContainer {
+		elsewhere, where = "--volume /DIRECTORY:"+explain.ShellWord(d.Path), "flags of docker run (in Kubernetes, choose another storage class)"
+	}
 	switch {
 	case IsVolatile(d.FileSystem):
 		add(Finding{
 			Problem: "the directory is in memory (" + d.FileSystem + "), so all records are lost when the machine restarts",
-			Mend:    elsewhere, Where: "configuration of the broker",
+			Mend:    elsewhere, Where: where,
 		})
 	case d.FileSystem == "overlay":
 		add(Finding{
@@ -140,7 +144,7 @@ func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding
 	case slices.Contains(remoteFileSystems, d.FileSystem):
 		add(Finding{
 			Problem: "the directory is on a network file system (" + d.FileSystem + "), which may lose records that it has confirmed",
-			Mend:    elsewhere, Where: "configuration of the broker",
+			Mend:    elsewhere, Where: where,
 		})
 	}
 	// A replay that waits has its own finding, and retention does not reach the logs that wait.
@@ -150,7 +154,7 @@ func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding
 			Problem: fmt.Sprintf("only %d MB (%d %%) of the disk are free; a broker refuses records when the disk is full", d.Free>>20, d.Free*100/d.Total),
 			Mend:    "troupe cluster config set log.retention.bytes=10GB",
 		}
-		if tiered { // log.retention.bytes would delete the history in the store
+		if m.Tiered { // log.retention.bytes would delete the history in the store
 			f.Problem += "; the local retention limits tiered topics while their uploads work, and retention.bytes limits any other topic"
 			f.Mend = "troupe cluster config set log.local.retention.bytes=10GB"
 		}
@@ -159,7 +163,7 @@ func checkDisk(d *Disk, tiered bool, concerns wire.Concerns) (findings []Finding
 	if d.Sync > slowSync {
 		add(Finding{
 			Problem: fmt.Sprintf("the disk needs %d ms to store a few bytes safely, and producers wait for that", d.Sync.Milliseconds()),
-			Mend:    elsewhere, Where: "configuration of the broker, with a directory on an SSD",
+			Mend:    elsewhere, Where: where + ", with a directory on an SSD",
 		})
 	}
 	return findings

@@ -103,7 +103,9 @@ it writes and removes a small file in each data directory.`,
 			cluster, err = examineCluster(cmd.Context(), bootstrap, !local, std.now())
 			switch {
 			case err == nil:
-				cluster.InContainer = inContainer
+				if inContainer {
+					cluster.MarkInContainer()
+				}
 			case only == "" && !named && !inContainer: // the broker of a container should answer
 				note(cmd.Context(), "only the machine was checked: %v", err)
 			default:
@@ -219,6 +221,7 @@ func examineMachine(data []string, configFile string, now func() time.Time) (_ *
 	}
 	memory, limited := node.MemoryLimit()
 	machine := doctor.ReadMachine(data, disk.OpenFileLimit(), memory, limited, now)
+	machine.InContainer = config.IsImage(os.Environ())
 	cfg.Data = data
 	machine.Temporary = cfg.TemporaryDirectories(config.FindTemporaryRoot)
 	return machine, settings, nil
