@@ -36,6 +36,7 @@ jobs:
           init-shell: none
       - uses: azure/setup-helm@v4
       - uses: helm/kind-action@v1
+      # The runner has Docker, a JDK, Maven and Python. With its variable CI=true, the script installs mmdebstrap through sudo.
       - name: Fetch and build
         run: .ci/run prepare
       - name: Run the checks
