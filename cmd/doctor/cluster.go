@@ -70,12 +70,12 @@ func (c *Cluster) Reports() bool {
 	return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Reported != nil })
 }
 
-// MarkInContainer notes that the client runs in the container of a broker. The remedies then assume that all brokers run in containers.
-func (c *Cluster) MarkInContainer() {
-	c.InContainer = true
+// SetInContainer notes whether the client runs in the container of a broker. The remedies then assume that all brokers run in containers.
+func (c *Cluster) SetInContainer(inside bool) {
+	c.InContainer = inside
 	for i := range c.Brokers {
 		if machine := c.Brokers[i].Reported; machine != nil {
-			machine.InContainer = true
+			machine.InContainer = inside
 		}
 	}
 }

@@ -11,7 +11,7 @@ func TestRemediesInContainerNeedNeitherSystemdNorAnotherDirectory(t *testing.T) 
 		{ID: 1, Online: true, Host: "a", Reported: &Machine{Disks: []Disk{{Path: "/data", Sync: time.Second}}}},
 		{ID: 2, State: "fenced"},
 	}}
-	c.MarkInContainer()
+	c.SetInContainer(true)
 	var got []string
 	for _, f := range append(CheckMachines(c.Brokers), CheckCluster(c)...) {
 		got = append(got, f.Mend)

@@ -103,9 +103,7 @@ it writes and removes a small file in each data directory.`,
 			cluster, err = examineCluster(cmd.Context(), bootstrap, !local, std.now())
 			switch {
 			case err == nil:
-				if inContainer {
-					cluster.MarkInContainer()
-				}
+				cluster.SetInContainer(inContainer)
 			case only == "" && !named && !inContainer: // the broker of a container should answer
 				note(cmd.Context(), "only the machine was checked: %v", err)
 			default:
