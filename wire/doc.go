@@ -121,6 +121,9 @@
 //	                            broker id that a cluster expects at an address
 //	hold                        after a restore: the time in which restored records, tombstones and offsets do not expire by time.
 //	                            Before a promotion: the state of mirrored topics in which producers retry instead of failing
+//	cut                         the ends of all partitions at which a backup is consistent; also the steps that find these ends
+//	halt                        the time during a cut in which the coordinators of transactions decide no commit
+//	anchor                      keeps the records of a log readable while a backup copies them: retention and compaction wait
 //	steward                     the goroutine on the controller's broker that copies all but the records for one mirror, such as
 //	                            topics, settings and the offsets of groups
 //	mark                        of a mirror: an offset and a time. A log that reaches the offset has all that the source had at that
