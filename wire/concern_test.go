@@ -93,6 +93,13 @@ func TestEachBeginningOfSentenceSurvivesClassification(t *testing.T) {
 	}
 }
 
+func TestClassificationOfVeryManySentencesIsLimited(t *testing.T) {
+	many := make([]string, 10*maxClassified)
+	if got := len(ClassifySentences(many, many)); got != 2*maxClassified {
+		t.Errorf("concerns of %d troubles and as many warnings = %d, want %d", len(many), got, 2*maxClassified)
+	}
+}
+
 // withoutLastField encodes a message as a version does that lacks its last field, which must be an empty list.
 func withoutLastField(m Message) []byte {
 	b := AppendMessage(nil, m)

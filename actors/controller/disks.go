@@ -30,7 +30,7 @@ const (
 	probeFile     = ".probe"
 	probeInterval = 5 * time.Second
 	probePatience = 10 * time.Second // a disk is unhealthy after this time without a successful probe
-	maxTroubles   = 10               // maximum number of disk problems in a heartbeat
+	maxTroubles   = 10               // maximum number of troubles, and of warnings, in a heartbeat
 )
 
 // NewDisks returns the disks of a broker. The parameter "offline" has the paths of the log directories that are not mounted. If

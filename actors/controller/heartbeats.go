@@ -140,7 +140,7 @@ func (m *membershipActor) sendHeartbeat(ctx actor.Context) {
 	m.noteStaleness()
 	m.completeRegistration(&registration)
 	m.id++
-	concerns := slices.Concat(m.disks.Troubles(), m.links.warnings(image, m.sys.Now()), m.warnings())
+	concerns := firstConcerns(slices.Concat(m.disks.Troubles(), m.links.warnings(image, m.sys.Now()), m.warnings()))
 	beat := &wire.Heartbeat{
 		Sender: m.sys.Self, ID: m.id, Incarnation: m.sys.Incarnation,
 		ShuttingDown: m.left || m.full && !registration.Fenced,

@@ -157,6 +157,13 @@ func (c *controller) oversee(ctx actor.Context) {
 	c.doChores(ctx, now)
 }
 
+// firstConcerns returns the troubles and the warnings that a heartbeat carries, and that the controller keeps.
+func firstConcerns(all wire.Concerns) wire.Concerns {
+	troubles := all.Troubles()
+	warnings := all.Warnings()
+	return slices.Concat(troubles[:min(len(troubles), maxTroubles)], warnings[:min(len(warnings), maxTroubles)])
+}
+
 // noteReport publishes what a broker has reported. Other goroutines read the published map, so each change publishes a
 // new one.
 func (c *controller) noteReport(msg *wire.Heartbeat) {
@@ -164,8 +171,7 @@ func (c *controller) noteReport(msg *wire.Heartbeat) {
 	if last := c.cfg.reports.Load(); last != nil {
 		known = *last
 	}
-	troubles, warnings := msg.Concerns.Troubles(), msg.Concerns.Warnings()
-	report := slices.Concat(troubles[:min(len(troubles), maxTroubles)], warnings[:min(len(warnings), maxTroubles)])
+	report := firstConcerns(msg.Concerns) // an older broker sends all its warnings
 	if slices.Equal(known[msg.Sender], report) {
 		return
 	}
