@@ -11,7 +11,8 @@ import (
 func TestBrokerAtNewAddressGetsNoClientsWhileCachesMayBeStale(t *testing.T) {
 	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
-		const cacheTime, partitions = 30 * time.Second, 3
+		const cacheTime = 30 * time.Second
+		const partitions = 3
 		cl, read, _ := inRacks(t)
 		defer cl.end()
 		led := cl.topic("led", partitions)

@@ -64,7 +64,8 @@ func (d *Dir) loadCheckpoint(f *checkpointFile) offsetCheckpoint {
 		d.log.Warn("checkpoint is unreadable and will be rebuilt", "file", f.name, "err", err)
 		return offsetCheckpoint{}
 	}
-	f.saved, f.salt = maps.Clone(c.offsets), c.salt
+	f.saved = maps.Clone(c.offsets)
+	f.salt = c.salt
 	return c.offsets
 }
 

@@ -93,7 +93,8 @@ func newCrowdedDir(t *testing.T) *crowdedDir {
 
 func newCrowdedDirIn(t *testing.T, format int) *crowdedDir {
 	t.Helper()
-	c, cfg := &crowdedDir{disk: crashfs.New()}, testDirConfig()
+	c := &crowdedDir{disk: crashfs.New()}
+	cfg := testDirConfig()
 	cfg.Now = func() time.Time { return testNow.Add(time.Duration(c.seconds.Load()) * time.Second) }
 	d, err := OpenDir(checkpointMeter{c.disk, &c.written}, "data", cfg, slog.New(slog.DiscardHandler))
 	must(t, err)
@@ -103,7 +104,8 @@ func newCrowdedDirIn(t *testing.T, format int) *crowdedDir {
 		d.partitions[partitionName{"idle", 100 + i}] = &partitionState{recovery: 9, start: 9, hw: 9, cleaned: 9}
 	}
 	d.due.Or(dueAll)
-	c.Dir, c.active = d, openLog(t, d, testLogConfig())
+	c.Dir = d
+	c.active = openLog(t, d, testLogConfig())
 	c.work(t)
 	return c
 }

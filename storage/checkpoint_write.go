@@ -184,7 +184,8 @@ func (d *Dir) noteRecovered(name partitionName) {
 // writeBoots replaces the boot checkpoint if it is due. Otherwise it adds the logs of noteRecovered, to the changes if the file is large.
 func (d *Dir) writeBoots(due uint32) error {
 	d.mu.Lock()
-	added, entries := d.unlisted, len(d.partitions)
+	added := d.unlisted
+	entries := len(d.partitions)
 	d.unlisted = nil
 	d.mu.Unlock()
 	switch {
@@ -194,7 +195,8 @@ func (d *Dir) writeBoots(due uint32) error {
 	case d.boots.salt != 0 && !d.closing.Load():
 		return d.boots.append(added)
 	}
-	content, hadChanges := d.bootsContent(), d.boots.changesBytes > 0
+	content := d.bootsContent()
+	hadChanges := d.boots.changesBytes > 0
 	d.boots = checkpointFile{dir: d, name: bootFile, bit: dueBoots, saved: offsetCheckpoint{}}
 	if err := writeFileAtomically(d.fsys, d.boots.path(), content, disk.Durably); err != nil {
 		return err

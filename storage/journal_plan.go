@@ -79,7 +79,8 @@ func (p *replayPlan) add(e journal.Entry) error {
 		l.entries += int64(len(e.Batches))
 		l.sizes[e.Base] = max(size, end)
 	case !l.short && p.isNeeded(e, state.start):
-		l.short, p.stranded = true, true
+		l.short = true
+		p.stranded = true
 	}
 	return nil
 }

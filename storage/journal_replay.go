@@ -118,7 +118,8 @@ func (j *sharedJournal) keepRing() error {
 	if !j.keepsRing {
 		return nil
 	}
-	d, name := j.dir, uniqueName(journal.RingFile, damagedSuffix)
+	d := j.dir
+	name := uniqueName(journal.RingFile, damagedSuffix)
 	if d.journalDamage == nil {
 		c, _ := j.nextCheckpoint() // this process has no entries yet
 		c.KeepRing = true
@@ -172,7 +173,8 @@ type replayedSegment struct {
 // replayEntries durably writes the live entries to the segments. It also writes those below the recovery points: an entry has a
 // checksum, and the recovery points of an older version have none.
 func (d *Dir) replayEntries(from *journal.Reader, plan *replayPlan) error {
-	began, bytes := d.cfg.Now(), 0
+	began := d.cfg.Now()
+	bytes := 0
 	r := replay{dir: d, segments: map[replayedSegment][]journal.Entry{}}
 	err := from.Each(func(e journal.Entry) error {
 		name, _ := parsePartitionName(e.Log) // the plan has no invalid name

@@ -34,7 +34,8 @@ func (b RescuedBatch) Records() ([]record.Record, error) { return decodeRecords(
 // by topic and partition. It can have batches that retention, compaction, a truncation or a deletion has removed on purpose.
 // RescueJournal writes nothing, and may run while a broker uses the directory.
 func RescueJournal(fsys disk.FS, path string) ([]RescuedLog, error) {
-	root, rescues := filepath.Dir(path), map[partitionName]*rescue{}
+	root := filepath.Dir(path)
+	rescues := map[partitionName]*rescue{}
 	err := journal.Salvage(fsys, path, func(e journal.Entry) error {
 		name, err := parsePartitionName(e.Log)
 		if err != nil {
@@ -88,7 +89,8 @@ func (r *rescue) add(e journal.Entry) {
 			}
 			r.batches = append(r.batches, RescuedBatch{h, bytes.Clone(batch), h.Transactional()})
 		}
-		stored, rest = stored[len(batch):], next
+		stored = stored[len(batch):]
+		rest = next
 	}
 }
 
@@ -112,7 +114,8 @@ func (r *rescue) lacking() []RescuedBatch {
 	present := make(map[record.Header]bool, len(r.batches))
 	lowest := r.batches[0].Header.BaseOffset
 	for _, b := range r.batches {
-		present[b.Header], lowest = false, min(lowest, b.Header.BaseOffset)
+		present[b.Header] = false
+		lowest = min(lowest, b.Header.BaseOffset)
 	}
 	entries, _ := r.fsys.ReadDir(r.dir)
 	for _, entry := range slices.Backward(entries) {

@@ -69,7 +69,8 @@ func TestJournalRescueKnowsWhichTransactionsWereCommitted(t *testing.T) {
 		add(record.EncodeMarker(wire.ProducerIdentity{Producer: 0}, record.Marker{}, 0))
 		add(record.EncodeMarker(wire.ProducerIdentity{Producer: 1}, record.Marker{Commit: true}, 0))
 		w.powerCut()
-		got, want := w.rescued(ringPath), []string{"a1?", "a2", "a3?"}
+		got := w.rescued(ringPath)
+		want := []string{"a1?", "a2", "a3?"}
 		w.expect(slices.Equal(got, want), "rescued records (?: without a commit) = %v, want %v", got, want)
 	})
 }

@@ -33,7 +33,8 @@ func (l *Log) LatestAppendTimes() func(wire.Offset) int64 {
 func (l *Log) stampsAround(offset wire.Offset) (wire.Offset, []stamp) {
 	l.mu.RLock()
 	i := l.segmentIndex(offset)
-	s, end := l.segments[i], stamp{offset: l.EndOffset()}
+	s := l.segments[i]
+	end := stamp{offset: l.EndOffset()}
 	if i+1 < len(l.segments) {
 		end.offset = l.segments[i+1].base
 	}

@@ -48,7 +48,8 @@ func TestRecoveredProducersHaveTheirAppendTimeOrThatOfTheSnapshot(t *testing.T) 
 	for modified, wantTime := range map[time.Time]time.Time{written: written, time.Unix(1, 0): testNow} {
 		setModified(t, l.file(l.EndOffset(), snapshotSuffix), modified)
 		want := slices.Clone(producers)
-		want[3].AppendedAt, want[4].AppendedAt = wantTime.UnixMilli(), wantTime.UnixMilli()
+		want[3].AppendedAt = wantTime.UnixMilli()
+		want[4].AppendedAt = wantTime.UnixMilli()
 		var got []wire.ProducerBatch
 		err := l.RecoverProducers(func(loaded []wire.ProducerBatch) { got = loaded }, func(record.Header, *record.Marker) {})
 		if err != nil || !slices.Equal(got, want) {
@@ -87,7 +88,8 @@ func TestLatestAppendTimeIsNeverTooEarly(t *testing.T) {
 }
 
 func TestAppendLeavesListingOfProducersToKeeper(t *testing.T) {
-	listed, cfg := 0, testLogConfig()
+	listed := 0
+	cfg := testLogConfig()
 	cfg.Producers = func() FrozenProducers {
 		return func() []wire.ProducerBatch {
 			listed++

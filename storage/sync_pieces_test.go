@@ -69,7 +69,8 @@ func (f pacedFile) Sync() error {
 func TestRoundOfSlowDiskAnswersItsLogsPieceByPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count = 200
-		fsys, cfg := &pacedFS{FS: crashfs.New()}, testDirConfig()
+		fsys := &pacedFS{FS: crashfs.New()}
+		cfg := testDirConfig()
 		cfg.Now = time.Now
 		cfg.CheckpointInterval = time.Hour
 		cfg.MaxOpenFiles = 1000
@@ -80,7 +81,8 @@ func TestRoundOfSlowDiskAnswersItsLogsPieceByPiece(t *testing.T) {
 		defer func() { _ = d.Close() }()
 		var synced atomic.Int64
 		logCfg := testLogConfig()
-		logCfg.Fsync, logCfg.Synced = true, func(Synced) { synced.Add(1) }
+		logCfg.Fsync = true
+		logCfg.Synced = func(Synced) { synced.Add(1) }
 		for i := range int32(count) {
 			l, err := d.OpenLog(LogRef{"many", i, testTopic}, logCfg)
 			if err != nil {

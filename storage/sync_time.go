@@ -125,7 +125,8 @@ func (d *Dir) beginSync(kind syncKind) time.Time {
 
 // endSync adds a sync to its mean, and returns its duration.
 func (d *Dir) endSync(kind syncKind) time.Duration {
-	s, now := &d.syncTimes, d.cfg.Now()
+	s := &d.syncTimes
+	now := d.cfg.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	began := s.running[kind]

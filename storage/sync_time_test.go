@@ -18,7 +18,8 @@ type syncRun struct {
 }
 
 func TestDiskIsSlowWhileMeanSyncTimeIsLong(t *testing.T) {
-	const ms, s = time.Millisecond, time.Second
+	const ms = time.Millisecond
+	const s = time.Second
 	for name, c := range map[string]struct {
 		runs    []syncRun
 		idle    time.Duration // after the last sync

@@ -187,7 +187,7 @@ func moveFlushedLast(logs []*Log) int {
 	unflushed := 0
 	for i, l := range logs {
 		if l.FlushedOffset() < l.EndOffset() {
-			logs[unflushed], logs[i] = l, logs[unflushed]
+			logs[unflushed], logs[i] = logs[i], logs[unflushed]
 			unflushed++
 		}
 	}

@@ -78,7 +78,8 @@ func (o *openTransactions) begin(producer wire.ProducerID, first wire.Offset) {
 	} else {
 		o.back.later = t
 	}
-	o.byProducer[producer], o.back = t, t
+	o.byProducer[producer] = t
+	o.back = t
 }
 
 func (o *openTransactions) end(t *openTransaction) {

@@ -34,7 +34,8 @@ func Verify(fsys disk.FS, path string) ([]disk.Damage, error) {
 		return nil, err
 	}
 	for i, name := range names {
-		known, end := len(v.found), nextSegment(names[i:])
+		known := len(v.found)
+		end := nextSegment(names[i:])
 		err := v.file(name, end == math.MaxInt64)
 		if kind := kindOf(name); len(v.found) > known && (kind == offsetIndexFile || kind == timeIndexFile || kind == abortedFile) {
 			// A broker may have compacted the segment after Verify read the index. So compare the index with the
@@ -135,7 +136,8 @@ func (v *verifier) file(name string, last bool) error {
 
 // beginSegment checks that a segment begins where the one before it ends.
 func (v *verifier) beginSegment(name string) {
-	base, dir := baseOf(name), filepath.Dir(name)
+	base := baseOf(name)
+	dir := filepath.Dir(name)
 	switch {
 	case dir != v.dir:
 		v.open = openTransactions{}
@@ -158,7 +160,8 @@ func (v *verifier) segment(f disk.File, name string, size int64, last bool) erro
 	if v.torn {
 		return nil
 	}
-	base, dir := baseOf(name), filepath.Dir(name)
+	base := baseOf(name)
+	dir := filepath.Dir(name)
 	w := newWalker(f, base, size, scanWindow)
 	defer w.close()
 	for {
@@ -215,7 +218,8 @@ func (v *verifier) segment(f disk.File, name string, size int64, last bool) erro
 		}
 		w.advance(&h)
 	}
-	v.dir, v.end = dir, w.next
+	v.dir = dir
+	v.end = w.next
 	return nil
 }
 
@@ -227,7 +231,8 @@ func (v *verifier) loadEpochs(dir string) {
 		return
 	}
 	if point := v.recoveryPoint(dir); point != unknownPoint {
-		v.epochs, v.known = epochs, point
+		v.epochs = epochs
+		v.known = point
 	}
 }
 

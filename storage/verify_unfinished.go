@@ -58,7 +58,8 @@ func (v *verifier) isUnfinishedBatch(f disk.File, dir string, w *walker, h *reco
 // isUnfinishedIndex returns whether an invalid index was being written, or describes batches that were not synced. The segment ends at
 // the given offset at the latest.
 func (v *verifier) isUnfinishedIndex(name string, end wire.Offset) bool {
-	point, base := v.recoveryPoint(filepath.Dir(name)), baseOf(name)
+	point := v.recoveryPoint(filepath.Dir(name))
+	base := baseOf(name)
 	content, err := disk.ReadFile(v.fsys, name, maxCheckpointBytes)
 	if err != nil || point == unknownPoint {
 		return false
@@ -66,12 +67,15 @@ func (v *verifier) isUnfinishedIndex(name string, end wire.Offset) bool {
 	if end < point {
 		return hasLostSector(content, 0) // compaction writes new indexes for segments that were synced long ago
 	}
-	entryBytes, offsetOf := indexEntryBytes, func(b []byte) wire.Offset { return base + wire.Offset(parseIndexEntry(b).offset) }
+	entryBytes := indexEntryBytes
+	offsetOf := func(b []byte) wire.Offset { return base + wire.Offset(parseIndexEntry(b).offset) }
 	switch kindOf(name) {
 	case timeIndexFile:
-		entryBytes, offsetOf = timeEntryBytes, func(b []byte) wire.Offset { return base + wire.Offset(parseTimeEntry(b).offset) }
+		entryBytes = timeEntryBytes
+		offsetOf = func(b []byte) wire.Offset { return base + wire.Offset(parseTimeEntry(b).offset) }
 	case abortedFile:
-		entryBytes, offsetOf = abortedEntryBytes, func(b []byte) wire.Offset { a, _ := parseAborted(b); return a.Marker }
+		entryBytes = abortedEntryBytes
+		offsetOf = func(b []byte) wire.Offset { a, _ := parseAborted(b); return a.Marker }
 	default:
 	}
 	for entry := range slices.Chunk(content, entryBytes) {

@@ -85,14 +85,17 @@ func classify(sentence string, isTrouble bool) Concern {
 	between, after, _ := strings.Cut(sentence[len(w.begins):], w.says)
 	switch w.kind {
 	case ConcernTier:
-		c.Problem, c.Mend = between, after
+		c.Problem = between
+		c.Mend = after
 	case ConcernCertificate:
-		c.Problem, c.Mend = w.begins+between, after
+		c.Problem = w.begins + between
+		c.Mend = after
 		if strings.HasSuffix(c.Problem, ", so plan its renewal") {
 			c.Severity = SeverityAdvice
 		}
 	case ConcernSetting:
-		c.Problem, c.Mend = w.begins+between, after
+		c.Problem = w.begins + between
+		c.Mend = after
 		c.Subject, _, _ = strings.Cut(between, ": ")
 		if strings.HasSuffix(c.Problem, "; a new broker does not start with this setting") {
 			c.Severity = SeverityUrgent
@@ -102,11 +105,13 @@ func classify(sentence string, isTrouble bool) Concern {
 	case ConcernReplayWaits:
 		c.Subject = between
 		if _, advice, _ := strings.Cut(after, adviceInfix); advice != "" {
-			c.Problem, c.Advice = strings.TrimSuffix(sentence, adviceInfix+advice), advice
+			c.Problem = strings.TrimSuffix(sentence, adviceInfix+advice)
+			c.Advice = advice
 		}
 	case ConcernShortMetadata:
 		if problem, advice, _ := strings.Cut(sentence, adviceInfix); advice != "" {
-			c.Problem, c.Advice = problem, advice
+			c.Problem = problem
+			c.Advice = advice
 		}
 	default: // the sentence is the problem, and the usual remedy applies
 	}

@@ -108,7 +108,8 @@ func withoutLastField(m Message) []byte {
 }
 
 func TestMessagesOfOlderBrokersGetConcerns(t *testing.T) {
-	troubles, warnings := []string{"the disk of /a hangs: x"}, []string{"it has no link to broker 3"}
+	troubles := []string{"the disk of /a hangs: x"}
+	warnings := []string{"it has no link to broker 3"}
 	want := ClassifySentences(troubles, warnings)
 	var beat Heartbeat
 	err := Parse(withoutLastField(&Heartbeat{Troubles: troubles, Warnings: warnings}), &beat)

@@ -47,7 +47,8 @@ func (g *Gathering) ReadAll() bool {
 
 // read replaces the result of one partition. As in Kafka, a partition gets its high watermark even if the answer is full.
 func (g *Gathering) read(i int) {
-	want, got := g.Request.Partitions[i], &g.Results[i]
+	want := g.Request.Partitions[i]
+	got := &g.Results[i]
 	want.MaxBytes = max(min(want.MaxBytes, g.Request.MaxBytes-g.held), 0)
 	want.AtLeastOne = g.held == 0
 	got.Records.Release()
@@ -63,9 +64,11 @@ func (g *Gathering) enough() bool {
 // Wait updates the results until they are enough, the request's MaxWait is over, ctx ends, or stop is closed. The caller has
 // called ReadAll, which returned false.
 func (g *Gathering) Wait(ctx context.Context, stop <-chan struct{}) {
-	waiter, timer := NewWaiter(), time.NewTimer(g.Request.MaxWait)
+	waiter := NewWaiter()
+	timer := time.NewTimer(g.Request.MaxWait)
 	defer timer.Stop()
-	parts, changed := make([]gathered, len(g.Results)), make([]*Spot, len(g.Results))
+	parts := make([]gathered, len(g.Results))
+	changed := make([]*Spot, len(g.Results))
 	for i := range parts {
 		parts[i].index = i
 		parts[i].spot.Bind(waiter, &parts[i])
@@ -99,7 +102,8 @@ func (g *Gathering) Wait(ctx context.Context, stop <-chan struct{}) {
 
 // park releases the records of a partition, so that no file stays open during the wait. It makes further records wake the fetch.
 func (g *Gathering) park(p *gathered) {
-	want, got := &g.Request.Partitions[p.index], &g.Results[p.index]
+	want := &g.Request.Partitions[p.index]
+	got := &g.Results[p.index]
 	p.released = got.Records.Available()
 	g.held -= p.released
 	g.released += p.released

@@ -72,7 +72,8 @@ func startWait(t *testing.T, g *Gathering) <-chan int {
 
 func TestWaitingFetchReadsOnlyThePartitionOfAnAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const partitions, records = 50, 120
+		const partitions = 50
+		const records = 120
 		g, s := gatherFrom(partitions, 100*records, 1<<20)
 		answered := startWait(t, g)
 		for i := range records - 1 {

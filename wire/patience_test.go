@@ -24,7 +24,8 @@ func TestPatienceEndsOnlyAfterTimeWithoutProgress(t *testing.T) {
 		for i, ctx := range []context.Context{derived, outer} {
 			<-ctx.Done()
 			NoteProgress(derived) // too late to count
-			idle, want := time.Since(last), time.Duration(2+i)*time.Second
+			idle := time.Since(last)
+			want := time.Duration(2+i) * time.Second
 			if idle != want || !errors.Is(ctx.Err(), context.DeadlineExceeded) || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 				t.Errorf("context %d ended %v after the last progress with %v, want %v and an exceeded deadline", i, idle, ctx.Err(), want)
 			}

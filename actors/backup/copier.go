@@ -117,7 +117,8 @@ func (c *copier) begin(q *wire.CopyRecords) *localCut {
 		return local
 	}
 	ctx, cancel := context.WithCancel(c.backups.ctx)
-	unneeded, pace := maps.Clone(local.anchors), c.backups.pacer(ctx)
+	unneeded := maps.Clone(local.anchors)
+	pace := c.backups.pacer(ctx)
 	way := c.backups.newYielder(ctx)
 	shared := &downloads{ctx: ctx}
 	sources := make([]archive.Source, len(q.Ranges))

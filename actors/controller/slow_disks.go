@@ -44,7 +44,8 @@ func (m *membershipActor) judgeDisks(beat *wire.Heartbeat) {
 
 // noteVerdict stores the next verdict about a disk. It logs a change, and makes its report due.
 func (m *membershipActor) noteVerdict(i int, next metadata.DiskVerdict, oldest storage.Operation) {
-	before, path := m.slow.verdicts[i], m.disks.dirs[i].Path()
+	before := m.slow.verdicts[i]
+	path := m.disks.dirs[i].Path()
 	m.slow.verdicts[i] = next
 	if next.Slow != before.Slow || next.Hung != before.Hung {
 		m.slow.due = time.Time{}

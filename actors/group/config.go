@@ -54,7 +54,8 @@ func (g *Groups) configure(before, after *metadata.Local) {
 	was := *g.config.Load()
 	is := *groupDefaults(after)
 	g.config.Store(new(is))
-	was.NewMemberID, is.NewMemberID = nil, nil // functions are never equal
+	was.NewMemberID = nil // functions are never equal
+	is.NewMemberID = nil
 	if !reflect.DeepEqual(was, is) {
 		g.shards.Send(&groupsConfigured{})
 		return

@@ -162,7 +162,8 @@ func (r *replicaActor) prepareReset(s *stream, reset *wire.Truncate) {
 		load, replay := restoring(producers)
 		prepared.err = log.ProducersAt(prepared.reset.To, func(snapshot []wire.ProducerBatch) {
 			if snapshot == nil {
-				snapshot, prepared.outdated = remembered.Before(start), log.StartOffset() != start
+				snapshot = remembered.Before(start)
+				prepared.outdated = log.StartOffset() != start
 			}
 			load(snapshot)
 		}, replay)

@@ -272,7 +272,8 @@ func recoverProducers(sys *system.System, log *storage.Log) (*replica.Producers,
 	if planted.ProducersNotRecovered {
 		return producers, nil
 	}
-	now, appendedAt := sys.Now(), log.LatestAppendTimes()
+	now := sys.Now()
+	appendedAt := log.LatestAppendTimes()
 	err := log.RecoverProducers(
 		func(batches []wire.ProducerBatch) { producers.Load(batches, now.UnixMilli()) },
 		func(h record.Header, m *record.Marker) { replayBatch(producers, &h, m, appendedAt(h.BaseOffset)) })

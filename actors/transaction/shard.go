@@ -167,7 +167,8 @@ func (s *shard) perform(ctx actor.Context, e txn.Effects) {
 	for _, send := range e.Sends {
 		s.transactions.sendMarkers(send.To, &send.Markers, func(reply *wire.WrittenMarkers, err error) {
 			if planted.CompletedWithMissingMarkers {
-				reply, err = allWritten(&send.Markers), nil
+				reply = allWritten(&send.Markers)
+				err = nil
 			}
 			sys.Send(self, &written{number: send.Number, reply: reply, err: err})
 		})

@@ -22,7 +22,8 @@ func TestWebConsolesAndRegistriesGetKafkaAnswers(t *testing.T) {
 	if process != nil { // brokers of its own, because other tests change the quotas and groups of the shared ones
 		address = embedded.Start(t, 1).Bootstrap()
 	}
-	want, got := answers(ownApacheKafka(t)), answers(address)
+	want := answers(ownApacheKafka(t))
+	got := answers(address)
 	for i := range max(len(want), len(got)) {
 		if i >= len(want) || i >= len(got) || got[i] != want[i] {
 			t.Fatalf("answers of Troupe from line %d on:\n%s\nanswers of Apache Kafka:\n%s", i+1, strings.Join(got[min(i, len(got)):], "\n"), strings.Join(want[min(i, len(want)):], "\n"))

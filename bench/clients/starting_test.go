@@ -20,7 +20,8 @@ func startingBroker(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lone, ended := cluster.Members[0], make(chan struct{})
+	lone := cluster.Members[0]
+	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		_ = lone.Start(t.Context()) // kills the broker when the test ends

@@ -495,7 +495,8 @@ var transactionRequests = []struct {
 	{"fetch offsets: all stable ones, while the first offset is pending", nil, begun(func(x *transactor) string {
 		x.commitOffset(nil)
 		q := kmsg.NewPtrOffsetFetchRequest()
-		q.RequireStable, q.Groups = true, []kmsg.OffsetFetchRequestGroup{{Group: x.name, MemberEpoch: -1}}
+		q.RequireStable = true
+		q.Groups = []kmsg.OffsetFetchRequestGroup{{Group: x.name, MemberEpoch: -1}}
 		for _, t := range ask[*kmsg.OffsetFetchResponse](x.rawClient, q).Groups[0].Topics {
 			for _, p := range t.Partitions {
 				return named(p.ErrorCode)

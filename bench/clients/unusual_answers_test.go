@@ -55,7 +55,8 @@ var unusualRequests = []struct {
 		q := kmsg.NewPtrOffsetDeleteRequest()
 		q.Group = a.groupWithOffset()
 		q.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: a.topic, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}}
-		first, second := ask[*kmsg.OffsetDeleteResponse](a, q), ask[*kmsg.OffsetDeleteResponse](a, q)
+		first := ask[*kmsg.OffsetDeleteResponse](a, q)
+		second := ask[*kmsg.OffsetDeleteResponse](a, q)
 		return named(first.ErrorCode) + " " + named(second.ErrorCode) + " " + a.deleteGroups(q.Group)
 	}, "NONE NONE NONE", ""},
 	{"delete offsets: a topic of a member that is joining", deleteOffsetDuringJoin, "GROUP_SUBSCRIBED_TO_TOPIC", "NONE"},
@@ -73,14 +74,16 @@ var unusualRequests = []struct {
 		return named(a.createTopic(wire.OffsetsTopic).ErrorCode)
 	}, "TOPIC_ALREADY_EXISTS", ""},
 	{"client metrics: description and change", func(a *rawClient) string {
-		describe, alter := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewPtrIncrementalAlterConfigsRequest()
+		describe := kmsg.NewPtrDescribeConfigsRequest()
+		alter := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: a.topic}}
 		alter.ValidateOnly = true
 		alter.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: a.topic,
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: new("60000")}},
 		}}
-		described, altered := ask[*kmsg.DescribeConfigsResponse](a, describe), ask[*kmsg.IncrementalAlterConfigsResponse](a, alter)
+		described := ask[*kmsg.DescribeConfigsResponse](a, describe)
+		altered := ask[*kmsg.IncrementalAlterConfigsResponse](a, alter)
 		return named(described.Resources[0].ErrorCode) + " " + named(altered.Resources[0].ErrorCode)
 	}, "NONE INVALID_REQUEST", "NONE NONE"},
 
@@ -116,7 +119,8 @@ var unusualRequests = []struct {
 	}, "NONE", ""},
 	{"twice: a member that leaves a KIP-848 group", func(a *rawClient) string {
 		q := kmsg.NewPtrLeaveGroupRequest()
-		q.Group, q.Members = a.group(), []kmsg.LeaveGroupRequestMember{{MemberID: aMember}, {MemberID: aMember}}
+		q.Group = a.group()
+		q.Members = []kmsg.LeaveGroupRequestMember{{MemberID: aMember}, {MemberID: aMember}}
 		a.joinedModern(q.Group, nil)
 		return distinct(ask[*kmsg.LeaveGroupResponse](a, q).Members, func(m kmsg.LeaveGroupResponseMember) int16 { return m.ErrorCode })
 	}, "NONE", ""},
@@ -210,7 +214,8 @@ func (a *rawClient) createTopic(name string, settings ...string) kmsg.CreateTopi
 // useNewTopic replaces the client's topic by a new one with a setting.
 func (a *rawClient) useNewTopic(key, value string) {
 	created := a.createTopic(uniqueName(), key, value)
-	a.topic, a.id = created.Topic, created.TopicID
+	a.topic = created.Topic
+	a.id = created.TopicID
 	a.awaitTopic(a.topic)
 }
 
@@ -219,7 +224,8 @@ func (a *rawClient) produceIn(version int16, codecs ...batches.Codec) string {
 	a.t.Helper()
 	a.limitVersion(kmsg.Produce, version)
 	q := kmsg.NewPtrProduceRequest()
-	q.Acks, q.Topics = -1, []kmsg.ProduceRequestTopic{{Topic: a.topic}}
+	q.Acks = -1
+	q.Topics = []kmsg.ProduceRequestTopic{{Topic: a.topic}}
 	for _, codec := range codecs {
 		var builder batches.Builder
 		builder.Reset(codec, 0, false)
@@ -233,7 +239,8 @@ func (a *rawClient) produceIn(version int16, codecs ...batches.Codec) string {
 func (a *rawClient) fetchCodecIn(version int16) string {
 	a.t.Helper()
 	a.limitVersion(kmsg.Fetch, version)
-	q, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	q := kmsg.NewPtrFetchRequest()
+	asked := kmsg.NewFetchRequestTopicPartition()
 	asked.PartitionMaxBytes = 1 << 20
 	q.Topics = []kmsg.FetchRequestTopic{{Topic: a.topic, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 	p := ask[*kmsg.FetchResponse](a, q).Topics[0].Partitions[0]

@@ -91,7 +91,8 @@ func TestTestcontainersModulesStartAndEndImageWithShell(t *testing.T) {
 	buildShellImage(sh)
 	// Ryuk and the checks of Java's module would pull images.
 	sh.env = append(sh.env, "DRIVERS="+*prepared+"/testcontainers", "TESTCONTAINERS_RYUK_DISABLED=true", "TESTCONTAINERS_CHECKS_DISABLE=true")
-	trafficImage, login := sh.trafficImage(), writeKeyStore(sh)
+	trafficImage := sh.trafficImage()
+	login := writeKeyStore(sh)
 	for _, c := range moduleCases {
 		t.Run(c.language+"/"+c.mode+"/"+c.tag, func(t *testing.T) {
 			sh := &shell{t: t, directory: sh.directory, env: sh.env, name: sh.name}
@@ -99,9 +100,11 @@ func TestTestcontainersModulesStartAndEndImageWithShell(t *testing.T) {
 			removeShellContainers(sh)
 			container, address, end := startDriver(sh, c)
 
-			options, flags := []kgo.Opt{kgo.SeedBrokers(address)}, ""
+			options := []kgo.Opt{kgo.SeedBrokers(address)}
+			flags := ""
 			if c.mode == "login" {
-				options, flags = append(options, login...), " -ca ca.pem -user app -password 'top secret'"
+				options = append(options, login...)
+				flags = " -ca ca.pem -user app -password 'top secret'"
 			}
 			commitAndReadInGroup(t, options)
 			if c.inside != "" {

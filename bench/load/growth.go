@@ -239,7 +239,8 @@ type growthTable []growthRow
 
 func (t growthTable) write(w io.Writer) {
 	fmt.Fprintln(w, "EVENT\t10 N\tCPU TIME\t10 N : N\tREAD AND WRITTEN\t10 N : N\tALLOCATED\t10 N : N\tLIVE HEAP\t10 N : N")
-	times, sizes := []string{"µs", "ms", "s"}, []string{"B", "KB", "MB", "GB"}
+	times := []string{"µs", "ms", "s"}
+	sizes := []string{"B", "KB", "MB", "GB"}
 	for _, r := range t {
 		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", r.Name, r.Size,
 			withRatio(r.Large.CPUMicros, r.Small.CPUMicros, times), withRatio(r.Large.Bytes, r.Small.Bytes, sizes),

@@ -169,7 +169,8 @@ func produceAndFetch(g *grown, n int) error {
 		return err
 	}
 	q := fetchOf(1, offset, g.topics[0])
-	q.SessionID, q.SessionEpoch = g.session, int32(n+1)
+	q.SessionID = g.session
+	q.SessionEpoch = int32(n + 1)
 	return g.call(q)
 }
 

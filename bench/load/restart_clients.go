@@ -147,7 +147,8 @@ func (p *retryingProducer) attempt(ctx context.Context) error {
 			return err
 		}
 		_ = p.conn.Close() // no answer is expected
-		p.conn, p.address = conn, leader
+		p.conn = conn
+		p.address = leader
 		p.in.Reset(conn)
 	}
 	conn := p.conn

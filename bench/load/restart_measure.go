@@ -204,9 +204,11 @@ func (r *restartRun) startVictim(ctx context.Context, profiling *errgroup.Group)
 }
 
 func (r *restartRun) awaitInSync(ctx context.Context) error {
-	begun, shown := time.Now(), time.Now()
+	begun := time.Now()
+	shown := time.Now()
 	for {
-		whole, all := r.watch.wholePartitions(), int(r.flags.load.partitions)
+		whole := r.watch.wholePartitions()
+		all := int(r.flags.load.partitions)
 		if whole == all {
 			return nil
 		}

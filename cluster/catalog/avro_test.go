@@ -16,7 +16,8 @@ func TestAvroWithItsReferencesWrittenOutIsTheSameSchema(t *testing.T) {
 	}
 	r := load(t)
 	r.do(add("money", avro("a")), add("money", avro("a", "b?")))
-	first, second := r.do(referring(1)).ID, r.do(referring(2)).ID
+	first := r.do(referring(1)).ID
+	second := r.do(referring(2)).ID
 	wantID := func(q change, want int32) {
 		t.Helper()
 		before := len(r.log)

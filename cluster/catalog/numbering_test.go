@@ -73,7 +73,8 @@ func TestEachSerializerRegistersVersionThatIsNumberedAsItCounts(t *testing.T) {
 			for name, second := range clients {
 				r := load(t)
 				r.do(change{Action: wire.SchemaSetConfig, Level: "FULL", SetsNormalize: true, Normalize: normalizesAll})
-				firstID, id := r.do(first.q).ID, r.do(second.q).ID
+				firstID := r.do(first.q).ID
+				id := r.do(second.q).ID
 				v, err := r.Find(new(catalog.Examiner), catalog.Lookup{Subject: "s", Schema: second.q.Schema, Normalize: second.q.Normalize})
 				if err != nil || v.ID != id || r.do(first.q).ID != firstID {
 					t.Fatalf("%s after %s: lookup = %v, %v; want the id %d, and no third version in %s", name, firstName, v, err, id, r)
@@ -90,7 +91,8 @@ func TestEachSerializerRegistersVersionThatIsNumberedAsItCounts(t *testing.T) {
 }
 
 func TestVersionWithOtherNumberingServesOnlyClientThatCanGetNoOwn(t *testing.T) {
-	java, python := addProto(orderJava), addProto(orderDescriptor(t, "order.proto"))
+	java := addProto(orderJava)
+	python := addProto(orderDescriptor(t, "order.proto"))
 	newer := addProto(orderFile + " message Added {}")
 	for name, c := range map[string]struct {
 		stored        string

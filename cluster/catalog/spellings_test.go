@@ -122,7 +122,8 @@ func TestOneIDInSeveralSpellingsIsOneSchema(t *testing.T) {
 			"syntax = \"proto3\";\n\n// a comment\nmessage M {\n  int32 f = 1;\n}\n", "syntax = \"proto3\";\n\nmessage M {\n  int32 f = 1;\n}\n",
 		},
 	} {
-		format, q := fmt.Sprintf(`"schemaType":%q,`, c.format), add("new", c.sent)
+		format := fmt.Sprintf(`"schemaType":%q,`, c.format)
+		q := add("new", c.sent)
 		q.Schema.Format = c.format
 		r := load(t, foreign("k", 1, 7, c.karapace, format))
 		if id := r.do(q).ID; id != 7 {

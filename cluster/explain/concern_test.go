@@ -59,7 +59,8 @@ func TestUnknownTroubleGetsNoRemedy(t *testing.T) {
 
 func TestWaitingReplayIsNotMendedByRetention(t *testing.T) {
 	replay := wire.NewConcern(wire.ConcernReplayWaits, "the replay waits")
-	replay.Subject, replay.Advice = "/data", "delete topics"
+	replay.Subject = "/data"
+	replay.Advice = "delete topics"
 	b := Broker{Report: &wire.BrokerReport{Disks: []wire.Disk{{Path: "/data", Total: 100, Free: 1, Logs: 99}}}}
 	b.Concerns = wire.Concerns{replay}
 	p := tieredPartition(wire.TierStatus{})

@@ -55,7 +55,8 @@ func TestAdviceForFullDiskNamesLocalRetentionAndStalledUpload(t *testing.T) {
 	wantDiagnosis(t, p.Diagnose(), wire.StateWarning, "producers have to wait", "local.retention.ms", "not uploaded")
 
 	b := Broker{Tiered: true, Report: &wire.BrokerReport{Disks: []wire.Disk{{Total: 100, Free: 1, Logs: 99}}}}
-	b.Standing, b.Concerns = wire.BrokerOnline, wire.Concerns{{Kind: wire.ConcernTier, Problem: "no upload", Mend: "troupe explain"}}
+	b.Standing = wire.BrokerOnline
+	b.Concerns = wire.Concerns{{Kind: wire.ConcernTier, Problem: "no upload", Mend: "troupe explain"}}
 	wantDiagnosis(t, b.Diagnose(), wire.StateWarning, "local.retention.ms", "no upload.", "troupe explain")
 }
 

@@ -91,7 +91,8 @@ func (d *creation) createInternal(name string, id wire.TopicID) (*TopicCreated, 
 	if err := d.validateInternalName(name); err != nil {
 		return nil, err
 	}
-	img, keys := d.img, internalTopicKeys[name]
+	img := d.img
+	keys := internalTopicKeys[name]
 	src, partitions := d.sources(), int64(1)
 	if keys.partitions != "" {
 		partitions = brokerNumber(keys.partitions, src)

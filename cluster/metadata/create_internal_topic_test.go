@@ -49,7 +49,8 @@ func TestOffsetsTopicUsesConfigurationOfBrokers(t *testing.T) {
 
 func TestClientCreatesInternalTopicWithConfigurationOfBrokers(t *testing.T) {
 	for _, name := range internalTopics {
-		byBroker, c := newCluster(t, 3), newCluster(t, 3)
+		byBroker := newCluster(t, 3)
+		c := newCluster(t, 3)
 		byBroker.do(CreateInternalTopic{Name: name})
 		asked := CreateTopics{ValidateOnly: true, IDs: []wire.TopicID{{7}}, Topics: []wire.NewTopic{{
 			Name: name, Partitions: -1, ReplicationFactor: -1, Assignment: [][]wire.BrokerID{{1}},
@@ -62,7 +63,8 @@ func TestClientCreatesInternalTopicWithConfigurationOfBrokers(t *testing.T) {
 			}
 			asked.ValidateOnly = false
 		}
-		got, want := c.img.topicByName(name), byBroker.img.topicByName(name)
+		got := c.img.topicByName(name)
+		want := byBroker.img.topicByName(name)
 		if pinned := c.img.pinned(got.number); pinned || !slices.Equal(got.configs, want.configs) {
 			t.Errorf("%s has the configs %v, pinned = %t; want %v, false", name, got.configs, pinned, want.configs)
 		}
@@ -155,7 +157,8 @@ func TestRemovalOfNeededSettingOfInternalTopicBringsItBack(t *testing.T) {
 		c := newCluster(t, 3)
 		id := c.internal(name)
 		c.mustSet(allBrokers, "unclean.leader.election.enable", "true")
-		want, res := c.config(id), wire.ConfigResource{Type: wire.ConfigTopic, Name: name}
+		want := c.config(id)
+		res := wire.ConfigResource{Type: wire.ConfigTopic, Name: name}
 		c.mustSet(res, "cleanup.policy", "compact,delete")
 		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Changes: []wire.ConfigChange{unset("cleanup.policy")}}}})
 		c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: res, Replace: true}}})

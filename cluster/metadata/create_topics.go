@@ -149,7 +149,8 @@ func (d *creation) minISRDefault(t wire.NewTopic, replicas int) MinISRDefault {
 // zero or in use, the topic gets another id.
 func (d *creation) topic(name string, id wire.TopicID, configs []Setting, assignment [][]wire.BrokerID, defaults Defaults) *TopicCreated {
 	if !d.img.hasTopicDefaults() {
-		configs, defaults = d.img.asSettings(defaults, configs), Defaults{}
+		configs = d.img.asSettings(defaults, configs)
+		defaults = Defaults{}
 	}
 	durability := topicValue(settings.KeyDurability, configs, d.sources().of(defaults)).value
 	defaults.Kept = changedSettings(defaults.Kept, nil, []string{settings.KeyDurability}) // the field Replicated keeps it

@@ -111,7 +111,8 @@ func TestChangeOfSettingsConsidersKeptValues(t *testing.T) {
 }
 
 func TestKeptMinISROfOneEndsWithTheThirdReplica(t *testing.T) {
-	old, c := newCluster(t, 3), newCluster(t, 3)
+	old := newCluster(t, 3)
+	c := newCluster(t, 3)
 	old.createOn("t", ids{1, 2})
 	c.mustSet(allBrokers, settings.KeyMinISR, "2")
 	id := c.restoreFrom(old)
@@ -122,7 +123,8 @@ func TestKeptMinISROfOneEndsWithTheThirdReplica(t *testing.T) {
 }
 
 func TestFixedDurabilityIsDefaultOfTheTopic(t *testing.T) {
-	c, restored := newCluster(t, 1), newCluster(t, 1)
+	c := newCluster(t, 1)
+	restored := newCluster(t, 1)
 	c.mustCreate("t", 1, 1, settings.KeyDurability, "replicated")
 	if err := c.alter(topicT, false, unset(settings.KeyDurability)); err != nil {
 		t.Errorf("removal of the setting = %v, want no error", err)
@@ -135,7 +137,8 @@ func TestFixedDurabilityIsDefaultOfTheTopic(t *testing.T) {
 // inheritingSource returns topic t of a source. It inherits an unlimited retention, and sets a value that is the default here.
 func inheritingSource() SourceTopic {
 	source := atSource("t", 1)
-	source.Settings, source.Own = []Setting{{"compression.type", "producer"}, {"retention.ms", "-1"}}, []string{"compression.type"}
+	source.Settings = []Setting{{"compression.type", "producer"}, {"retention.ms", "-1"}}
+	source.Own = []string{"compression.type"}
 	return source
 }
 
@@ -146,7 +149,8 @@ func (c mirroring) follow(source SourceTopic) {
 }
 
 func TestMirroredTopicHasSettingsAndDefaultsAsAtItsSource(t *testing.T) {
-	c, source := mirroring{newCluster(t, 1)}, inheritingSource()
+	c := mirroring{newCluster(t, 1)}
+	source := inheritingSource()
 	c.expect(createOld(), "")
 	c.follow(source)
 	c.expectKeptForEver("of the new topic")
@@ -181,7 +185,8 @@ func TestMirrorTurnsInheritedSettingsIntoDefaultsAfterTheUpgrade(t *testing.T) {
 }
 
 func TestMirroredTopicOfTheRegistryKeepsCompactionAsSetting(t *testing.T) {
-	c, source := mirroring{newCluster(t, 1)}, atSource(wire.SchemasTopic, 1)
+	c := mirroring{newCluster(t, 1)}
+	source := atSource(wire.SchemasTopic, 1)
 	source.Settings = []Setting{{settings.KeyCleanupPolicy, settings.PolicyCompact}}
 	c.write([]Record{&RegistryChanged{Servers: ids{1}}})
 	c.expect(createOld(), "")

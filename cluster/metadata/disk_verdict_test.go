@@ -29,7 +29,8 @@ func judge(signsAt func(start time.Time, age time.Duration) (DiskSigns, wire.Dis
 }
 
 func TestDiskIsSlowOnlyIfItStaysSlowerThanItsPeers(t *testing.T) {
-	const ms, s = time.Millisecond, time.Second
+	const ms = time.Millisecond
+	const s = time.Second
 	for name, c := range map[string]struct {
 		own, peers           wire.DiskTimes
 		ownUntil, peersUntil time.Duration // the disks are quick afterwards

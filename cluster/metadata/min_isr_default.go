@@ -59,7 +59,8 @@ func (p *partition) settled() int { return len(p.replicas) - p.adding.size() }
 func (p partition) after(c *PartitionChange) partition {
 	p.isr = c.ISR
 	if c.Replicas != nil {
-		p.replicas, p.adding = c.Replicas, c.Adding
+		p.replicas = c.Replicas
+		p.adding = c.Adding
 	}
 	return p
 }
@@ -68,7 +69,8 @@ func (p partition) after(c *PartitionChange) partition {
 func (t *topic) allAfter(changes []PartitionChange, holds func(p *partition) bool) bool {
 	for p := range t.all {
 		if len(changes) > 0 && changes[0].Partition == p.number {
-			p, changes = p.after(&changes[0]), changes[1:]
+			p = p.after(&changes[0])
+			changes = changes[1:]
 		}
 		if !holds(&p) {
 			return false

@@ -185,7 +185,8 @@ func TestTopicWithChosenReplicasNeedsTwoAlsoOnLoneBroker(t *testing.T) {
 
 func TestFinishUpgradeChangesMinISROfNoTopic(t *testing.T) {
 	c := newCluster(t, 4).beforeTopicDefaults()
-	own, small := c.mustCreate("own", 1, 3), c.mustCreate("small", 1, 2)
+	own := c.mustCreate("own", 1, 3)
+	small := c.mustCreate("small", 1, 2)
 	bare := c.createOn("t", ids{1, 2, 3})
 	c.do(AlterConfigs{Changes: []wire.AlterConfigs{{Resource: topicT, Replace: true}}})
 	c.mustReassign(1, 2, 3, 4)
@@ -220,7 +221,8 @@ func TestFinishUpgradeChangesMinISROfNoTopic(t *testing.T) {
 func TestGrownOffsetsTopicNeedsTwoBeforeAndAfterTheUpgrade(t *testing.T) {
 	for _, finished := range []bool{false, true} {
 		c := newCluster(t, 1).beforeTopicDefaults()
-		id, source := c.internal(wire.OffsetsTopic), wire.SourceDynamicTopic
+		id := c.internal(wire.OffsetsTopic)
+		source := wire.SourceDynamicTopic
 		c.do(registration(2, 1))
 		c.do(registration(3, 1))
 		for c.do(GrowInternalTopics{}) != 0 {
@@ -263,7 +265,8 @@ func TestRestoreBringsBackDefaultMinISR(t *testing.T) {
 		"older backup with 1":       {olderWithOne, newCluster(t, 3), "", 2, wire.SourceDefault},
 		"older 1 in cluster with 2": {olderWithOne, newCluster(t, 3), "2", 2, wire.SourceDynamicDefaultBroker},
 	} {
-		old, c := newCluster(t, 3), tc.into
+		old := newCluster(t, 3)
+		c := tc.into
 		tc.original(old)
 		if tc.ofAll != "" {
 			c.mustSet(allBrokers, settings.KeyMinISR, tc.ofAll)

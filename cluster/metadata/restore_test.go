@@ -147,7 +147,8 @@ func TestRestoredTopicKeepsInheritedSettings(t *testing.T) {
 		for _, command := range c.img.RestoreCommands(saved, nil, someSecret) {
 			c.do(command)
 		}
-		got, own := c.img.topicByName("orders"), []Setting{{"max.message.bytes", "5000"}}
+		got := c.img.topicByName("orders")
+		own := []Setting{{"max.message.bytes", "5000"}}
 		if !slices.Equal(got.configs, own) || !slices.Equal(got.defaults.Kept, test.want) {
 			t.Errorf("%s: settings = %v with the defaults %v, want %v with %v", name, got.configs, got.defaults.Kept, own, test.want)
 		}

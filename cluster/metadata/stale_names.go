@@ -89,7 +89,8 @@ func (r *BrokerLocated) apply(d *draft) error {
 		return mismatch("broker %d is not registered with incarnation %d", r.Broker, r.Incarnation)
 	}
 	located := *b
-	located.IP, located.StaleName = r.IP, r.StaleName
+	located.IP = r.IP
+	located.StaleName = r.StaleName
 	d.setBroker(&located)
 	return nil
 }
@@ -124,6 +125,7 @@ func (img *Image) locationFields(f *codec) {
 			f.r.fail("broker %d has an IP address, but is not registered", r.Broker)
 			return
 		}
-		b.IP, b.StaleName = r.IP, r.StaleName
+		b.IP = r.IP
+		b.StaleName = r.StaleName
 	}
 }

@@ -12,7 +12,8 @@ func (c *cluster) startAt(id wire.BrokerID, ip string) {
 	c.t.Helper()
 	old, _ := c.img.Registration(id)
 	r := registration(id, old.Incarnation+1)
-	r.IP, r.Fenced = ip, true
+	r.IP = ip
+	r.Fenced = true
 	c.do(r)
 	c.fence(false, id)
 }
@@ -50,7 +51,8 @@ func TestNameIsStaleAfterChangeOfAddressOrPod(t *testing.T) {
 		c := newCluster(t, 1)
 		for i, p := range tc.processes {
 			r := registration(2, wire.Incarnation(i+1))
-			r.IP, r.NewPod = p.ip, p.newPod
+			r.IP = p.ip
+			r.NewPod = p.newPod
 			c.do(r)
 			r.RaftID = uint64(100 + i) // so that the same process registers again, and does not only repeat its request
 			c.do(r)
@@ -66,7 +68,8 @@ func TestNameOfNewBrokerIsStaleOnlyInPodThatJoinsClusterWithTopics(t *testing.T)
 		c := newCluster(t, 3)
 		c.assigned()
 		r := registration(4, 1)
-		r.IP, r.NewPod = "10.0.0.4", newPod
+		r.IP = "10.0.0.4"
+		r.NewPod = newPod
 		c.do(r)
 		if got := c.img.hasStaleName(4); got != newPod {
 			t.Errorf("stale name of a fourth broker with NewPod %t = %t, want %t", newPod, got, newPod)

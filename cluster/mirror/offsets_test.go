@@ -83,7 +83,8 @@ func TestBackupKeepsNoReplacementsOfIntactTopic(t *testing.T) {
 }
 
 func TestMirrorFollowsTopicSinceItsCreationOrLaterTakeover(t *testing.T) {
-	m, later := &Mirror{Created: start}, start.Add(time.Hour)
+	m := &Mirror{Created: start}
+	later := start.Add(time.Hour)
 	equal(t, "ordinary topic", m.Since(nil), start)
 	equal(t, "copied topic", m.Since(&Topic{}), start)
 	equal(t, "topic that was taken over later", m.Since(&Topic{TakenOver: later}), later)
@@ -96,7 +97,8 @@ func TestLastReplacementIsLatestOfAllPartitions(t *testing.T) {
 }
 
 func TestGroupLacksOffsetsUntilEachReadOnlyPartitionHasOne(t *testing.T) {
-	s, delivered := newScene(), Delivered{}
+	s := newScene()
+	delivered := Delivered{}
 	offsets := []wire.OffsetCommit{{Topic: "t", TopicID: localID}, {Topic: "t", TopicID: localID, Partition: 1}}
 	atSource := []Group{{ID: "g", Offsets: offsets}, {ID: "other", Offsets: []wire.OffsetCommit{{Topic: "unmirrored"}}}}
 	delivered.Add(Group{ID: "g", Offsets: offsets[:1]})

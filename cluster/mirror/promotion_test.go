@@ -65,7 +65,8 @@ func TestPromotionWaitsForQuietSource(t *testing.T) {
 }
 
 func TestPromotionOfSomeTopicsNeitherAwaitsNorTakesOthers(t *testing.T) {
-	s, p := newScene(), new(Promotion)
+	s := newScene()
+	p := new(Promotion)
 	s.mirror.State = wire.MirrorFollowing
 	s.topics = append(s.topics, Local{"u", wire.TopicID{3}, following}) // the source has deleted it
 	s.check(p, 0)

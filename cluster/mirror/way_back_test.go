@@ -52,7 +52,8 @@ func TestWayBackWithoutCommonBatchTrustsOnlyCopiedEpochs(t *testing.T) {
 }
 
 func TestWayBackCountsDeleteRetentionFromInheritedMark(t *testing.T) {
-	here, there := standbyAfterDrill(), sketch{}.written(3, "a", 100)
+	here := standbyAfterDrill()
+	there := sketch{}.written(3, "a", 100)
 	for after, stop := range map[time.Duration]string{50 * time.Minute: "", 70 * time.Minute: "delete.retention.ms"} {
 		c := NewCursor(Place{Topic: "t", ID: sourceID}, afterDrill, here.Log)
 		finishComparison(t, c, here, there)

@@ -77,7 +77,8 @@ func (b *Budget) rotate(r *Recording, p *part) {
 	defer b.mu.Unlock()
 	c := r.claim
 	b.used -= c.older
-	c.older, c.newer = c.newer, 0
+	c.older = c.newer
+	c.newer = 0
 	r.older.Store(r.newer.Swap(p))
 	if c.place == nil {
 		c.place = b.claims.PushBack(c)
@@ -127,7 +128,8 @@ func (b *Budget) evict(c *claim) {
 	b.evictOlder(c)
 	b.claims.Remove(c.place)
 	b.used -= c.newer
-	c.newer, c.place = 0, nil
+	c.newer = 0
+	c.place = nil
 	if r := c.owner.Value(); r != nil {
 		r.newer.Store(nil)
 	}

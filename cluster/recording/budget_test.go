@@ -109,7 +109,8 @@ func TestRecordingsKeepNoMoreAliveThanTheBudget(t *testing.T) {
 
 func TestBusyActorKeepsItsRecordingAndIdleActorBeginsAgain(t *testing.T) {
 	b, _ := stoppedClock()
-	busy, idle := newActor(b, 8), newActor(b, 8)
+	busy := newActor(b, 8)
+	idle := newActor(b, 8)
 	idle.rename(1, 0)
 	for i := range int64(400) {
 		busy.rename(1, i)
@@ -152,7 +153,8 @@ func TestTooManyActiveActorsCopyStatesAtLimitedRate(t *testing.T) {
 
 func TestHugeArgumentEvictsNoOtherRecording(t *testing.T) {
 	b, _ := stoppedClock()
-	other, a := newActor(b, 8), newActor(b, 8)
+	other := newActor(b, 8)
+	a := newActor(b, 8)
 	other.rename(1, 1)
 	a.rename(1, 1)
 	a.rename(2*BudgetBytes, 2)
@@ -167,7 +169,8 @@ func TestHugeArgumentEvictsNoOtherRecording(t *testing.T) {
 
 func TestBudgetKeepsNoStoppedActorAlive(t *testing.T) {
 	b, _ := stoppedClock()
-	r, state := new(Recording), new(keeper)
+	r := new(Recording)
+	state := new(keeper)
 	state.generate = r.Generate(nil) // the copy of the state refers to the recording, and so to the state
 	r.Begin(b, &accountRules, state, begun)
 	r.Add(closed, begun, nil)

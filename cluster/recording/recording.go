@@ -125,7 +125,8 @@ func (r *Recording) Begin(budget *Budget, rules *Rules, value any, now time.Time
 	r.rules = rules
 	r.value = value
 	r.last = now.UnixNano()
-	r.budget, r.claim = budget, &claim{owner: weak.Make(r)}
+	r.budget = budget
+	r.claim = &claim{owner: weak.Make(r)}
 	if value == nil {
 		budget.rotate(r, &part{begun: r.last, scale: 1})
 	}
@@ -227,7 +228,8 @@ func (p *part) addView(seen *View) {
 
 // add records a call with its numbers, and returns its part. It returns nil if the call is not recorded.
 func (r *Recording) add(call int, now time.Time, numbers []int64) *part {
-	p, passed := r.nextPart(), int64(0)
+	p := r.nextPart()
+	passed := int64(0)
 	if !now.IsZero() {
 		at := now.UnixNano()
 		passed, r.last = at-r.last, at

@@ -89,7 +89,8 @@ func TestLeaderRejectsAcksAllBelowMinISR(t *testing.T) {
 }
 
 func TestAcksLeaderAwaitsFlushOnlyIfLeaderCommitsAlone(t *testing.T) {
-	one, two := []wire.BrokerID{1}, []wire.BrokerID{1, 2}
+	one := []wire.BrokerID{1}
+	two := []wire.BrokerID{1, 2}
 	for name, c := range map[string]struct {
 		replicas, isr []wire.BrokerID
 		minISR        int
@@ -109,7 +110,8 @@ func TestAcksLeaderAwaitsFlushOnlyIfLeaderCommitsAlone(t *testing.T) {
 		leadership.Replicas = c.replicas
 		leadership.ISR = c.isr
 		leadership.MinISR = c.minISR
-		leadership.Incarnations, leadership.Eligible = []wire.Incarnation{1, 1}, []bool{true, true}
+		leadership.Incarnations = []wire.Incarnation{1, 1}
+		leadership.Eligible = []bool{true, true}
 		l, _ := NewLeader(leadership, LogState{}, t0)
 		l.Appended(3, t0)
 		if got := l.AwaitsFlush(c.acks, 3); got != c.want {

@@ -88,7 +88,8 @@ func (p *Producers) own(place **producer) *producer {
 
 // ExpireSome does a bounded part of the work of Expire. It returns the number of removed producers, and whether work is left.
 func (p *Producers) ExpireSome(cutoff int64) (expired int, more bool) {
-	before, steps := p.count, expirySteps
+	before := p.count
+	steps := expirySteps
 	p.expireBelow(&p.root, cutoff, &steps)
 	return before - p.count, p.root != nil && p.root.oldest < cutoff
 }

@@ -39,7 +39,8 @@ func (p *Producers) owned() (n int) {
 }
 
 func TestNoStepGrowsWithTheProducers(t *testing.T) {
-	const producers, longestPath = 20_000, 9
+	const producers = 20_000
+	const longestPath = 9
 	p := shortLived(producers)
 	if bytes := allocatedBy(func() { p.Freeze() }); bytes > producers {
 		t.Errorf("Freeze has allocated %d bytes, want less than one for each producer", bytes)

@@ -102,7 +102,8 @@ func (p *Producers) Ended(m Marker, offset wire.Offset, now int64) (Ended, bool)
 	}
 	ended := Ended{Producer: m.Producer, First: known.currentTxnStart, Marker: offset, Aborted: !m.Commit}
 	p.open.remove(known.transaction)
-	known.currentTxnStart, known.transaction = wire.NoOffset, nil
+	known.currentTxnStart = wire.NoOffset
+	known.transaction = nil
 	p.ended.add(ended.First, offset)
 	return ended, true
 }
@@ -173,7 +174,8 @@ func (o *openTransactions) remove(t *openTransaction) {
 	} else {
 		t.later.earlier = t.earlier
 	}
-	t.earlier, t.later = nil, nil // a frozen producer may still point to t
+	t.earlier = nil // a frozen producer may still point to t
+	t.later = nil
 	o.count--
 }
 

@@ -169,7 +169,8 @@ func TestReleaseOfUnconfirmedHaltFailsAndEndsIt(t *testing.T) {
 	earlier, p := h.ongoing("earlier", wire.TransactionV2), h.ongoing("tx", wire.TransactionV2)
 	h.silent = true
 	earlier.mustEnd(true)
-	halt, commit := h.halt(1), p.askEnd(true)
+	halt := h.halt(1)
+	commit := p.askEnd(true)
 	h.expect(h.release(1), wire.RequestTimedOut)
 	h.expect(halt, wire.RequestTimedOut)
 	h.expect(commit, nil)

@@ -82,7 +82,8 @@ func resolveInTime(path string, resolve func(string) string) string {
 // resolveLinks returns an absolute path without symbolic links. Unlike filepath.EvalSymlinks, it accepts missing files: the target
 // of a link into /tmp is missing for a service, which has a /tmp of its own.
 func resolveLinks(path string) string {
-	resolved, rest := "/", strings.Split(path, "/")
+	resolved := "/"
+	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(resolved, rest[0])
 		rest = rest[1:]

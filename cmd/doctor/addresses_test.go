@@ -17,7 +17,10 @@ func TestAddressOfOneOfSeveralListeners(t *testing.T) {
 		},
 		"client in a container of a broker": {func(c *Cluster) { c.InContainer = true }, "", ""},
 		"two containers with one address": {
-			func(c *Cluster) { c.InContainer, c.Brokers[0].Port = true, 9192 }, "connection refused", "INSIDE://broker-2:29092,",
+			func(c *Cluster) {
+				c.InContainer = true
+				c.Brokers[0].Port = 9192
+			}, "connection refused", "INSIDE://broker-2:29092,",
 		},
 		"unreachable name in a container": {
 			func(c *Cluster) {
@@ -28,7 +31,10 @@ func TestAddressOfOneOfSeveralListeners(t *testing.T) {
 			"connection refused", "INSIDE://HOST:29092,OUTSIDE://localhost:9192",
 		},
 		"remote client at the listener for the host": {
-			func(c *Cluster) { c.Remote, c.Brokers[0].Host = true, "broker-1" }, "its own machine", "bootstrap.servers=broker-2:29092",
+			func(c *Cluster) {
+				c.Remote = true
+				c.Brokers[0].Host = "broker-1"
+			}, "its own machine", "bootstrap.servers=broker-2:29092",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -42,7 +42,8 @@ func TestEachKindOfConcernGetsItsFinding(t *testing.T) {
 			t.Errorf("kind %q is new: decide in checkConcerns where its remedy applies, and add it here", kind)
 			continue
 		}
-		want.Subject, want.Problem = "broker 1", "a problem"
+		want.Subject = "broker 1"
+		want.Problem = "a problem"
 		got := CheckCluster(&Cluster{Brokers: []Broker{{ID: 1, Online: true, Concerns: concerns(kind, "a problem")}}})
 		if !slices.Equal(got, []Finding{want}) {
 			t.Errorf("findings for kind %q = %+v, want %+v", kind, got, want)

@@ -73,7 +73,8 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 	}{
 		"good cluster": {func(*Cluster) {}, "", "", false},
 		"hung disk": {func(c *Cluster) {
-			c.Brokers[1].Online, c.Brokers[1].Concerns = false, concerns(wire.ConcernDiskHangs, "/d hangs")
+			c.Brokers[1].Online = false
+			c.Brokers[1].Concerns = concerns(wire.ConcernDiskHangs, "/d hangs")
 		}, "/d hangs", "dmesg", false},
 		"stopped broker":    {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "fenced" }, "remove-broker 2", "systemctl restart troupe", false},
 		"draining broker":   {func(c *Cluster) { c.Brokers[1].Online, c.Brokers[1].State = false, "draining" }, "is being removed", "remove-broker 2", false},
@@ -89,7 +90,10 @@ func TestCheckClusterFindsEachProblem(t *testing.T) {
 		"MinISR > Replicas": {func(c *Cluster) { c.Topics[0].MinISR = 4 }, "have fewer copies", "min.insync.replicas=2 --topic orders", false},
 		"MinISR = Replicas": {func(c *Cluster) { c.Topics[0].MinISR = 3 }, "the failure of one broker stops them", "min.insync.replicas=2 --topic orders", false},
 		"MinISR of 1 by default": {
-			func(c *Cluster) { c.Topics[0].MinISR, c.Topics[0].DefaultMinISR = 1, true },
+			func(c *Cluster) {
+				c.Topics[0].MinISR = 1
+				c.Topics[0].DefaultMinISR = true
+			},
 			"may be on a single broker", "min.insync.replicas=2 --topic orders", true,
 		},
 		"single replica":     {func(c *Cluster) { c.Topics[0].Replicas, c.Topics[0].MinISR = 1, 1 }, "single broker", "--brokers 1,2 --replication-factor 2", true},

@@ -126,9 +126,11 @@ func checkDisk(d *Disk, m *Machine, concerns wire.Concerns) (findings []Finding)
 	case d.Journal != nil:
 		add(damagedJournal(d))
 	}
-	elsewhere, where := "log.dirs=/var/lib/troupe", "configuration of the broker"
+	elsewhere := "log.dirs=/var/lib/troupe"
+	where := "configuration of the broker"
 	if m.InContainer {
-		elsewhere, where = "--volume /DIRECTORY:"+explain.ShellWord(d.Path), "flags of docker run (in Kubernetes, choose another storage class)"
+		elsewhere = "--volume /DIRECTORY:" + explain.ShellWord(d.Path)
+		where = "flags of docker run (in Kubernetes, choose another storage class)"
 	}
 	switch {
 	case IsVolatile(d.FileSystem):

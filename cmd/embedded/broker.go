@@ -91,7 +91,8 @@ func (b *Broker) assignPorts(ctx context.Context) (err error) {
 	}
 	next.former = b.ports.Load()
 	b.ports.Store(next)
-	b.cfg.Listeners, b.cfg.Cluster = config.ListenAt(next.clients.Address), next.peers.Address
+	b.cfg.Listeners = config.ListenAt(next.clients.Address)
+	b.cfg.Cluster = next.peers.Address
 	if next.admin != nil {
 		b.cfg.Admin = next.admin.Address
 	}

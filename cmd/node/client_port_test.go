@@ -24,7 +24,8 @@ import (
 const briefly = 200 * time.Millisecond
 
 func TestStartingBrokerResetsKafkaClientsBelowTLS(t *testing.T) {
-	a, n := newAuthority(t), &Node{open: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
+	a := newAuthority(t)
+	n := &Node{open: make(chan struct{}), log: slog.New(slog.DiscardHandler)}
 	useTLS, _ := serveTLS(t, a.listener("none"), n.log)
 	_, address := startMux(t, func(m *mux) {
 		useTLS(m)

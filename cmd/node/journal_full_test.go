@@ -67,7 +67,8 @@ func TestBrokerWithoutRoomForReplayStartsAndLosesNothing(t *testing.T) {
 
 // fillDiskAfterPowerCut leaves the only broker with a journal that has more records of the topic "bulk" than fit on the disk.
 func (s *shop) fillDiskAfterPowerCut() {
-	const segment, freeBytes = "bulk-0/00000000000000000000.log", 60 << 10
+	const segment = "bulk-0/00000000000000000000.log"
+	const freeBytes = 60 << 10
 	b := s.Brokers[0]
 	s.Found()
 	s.reconnect()
@@ -91,7 +92,8 @@ func (s *shop) fillDiskAfterPowerCut() {
 	s.write()
 	b.CutPower(rand.New(rand.NewPCG(1, 0)))
 	files := b.Copy(virtual.Data)
-	files[segment], files[journal.RingFile] = synced, files[journal.RingFile][:journal.BlockBytes+soleJournalBytes] // without its spare
+	files[segment] = synced
+	files[journal.RingFile] = files[journal.RingFile][:journal.BlockBytes+soleJournalBytes] // without its spare
 	b.Restore(virtual.Data, files)
 	s.limitFreeSpace(freeBytes)
 }

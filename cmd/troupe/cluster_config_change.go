@@ -208,7 +208,8 @@ func (f *configChange) overridesTwoInSync(ctx context.Context, c *client.Client,
 // describeTwoInSync returns what a change for all brokers does to the topics whose default of min.insync.replicas is 2, or "" if
 // their value stays. The settings of the brokers do not show that default.
 func describeTwoInSync(s *settingJSON, change client.ConfigChange) string {
-	before, after := "2", "2"
+	before := "2"
+	after := "2"
 	if s.isSetIn(wire.SourceDynamicDefaultBroker) {
 		before = showValue(s.Key, s.Value)
 	}

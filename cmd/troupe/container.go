@@ -40,7 +40,8 @@ func containerBroker(environ []string, processes fs.FS) (_ config.Config, found 
 		if err != nil || found {
 			return config.Config{}, false
 		}
-		cfg, found = loaded, true
+		cfg = loaded
+		found = true
 	}
 	return cfg, found
 }

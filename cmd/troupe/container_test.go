@@ -15,7 +15,8 @@ func TestCommandInContainerFindsItsBroker(t *testing.T) {
 		must(t, "", "topic", "create", topic, "-b", address)
 		return address
 	}
-	own, other := serve("of-own"), serve("of-other")
+	own := serve("of-own")
+	other := serve("of-other")
 	expect := func(want, broker string, flags ...string) {
 		t.Helper()
 		processes := fstest.MapFS{}
@@ -42,7 +43,8 @@ func TestCommandInContainerFindsItsBroker(t *testing.T) {
 
 func TestOnlySingleBrokerOfSameContainerChangesDefault(t *testing.T) {
 	broker := &fstest.MapFile{Data: []byte("troupe\x00broker\x00")}
-	own, other := &fstest.MapFile{Data: []byte("21 20 0:1 / /")}, &fstest.MapFile{Data: []byte("31 30 0:2 / /")}
+	own := &fstest.MapFile{Data: []byte("21 20 0:1 / /")}
+	other := &fstest.MapFile{Data: []byte("31 30 0:2 / /")}
 	for name, c := range map[string]struct {
 		first, second *fstest.MapFile
 		want          bool

@@ -21,7 +21,8 @@ func TestRecordsOfDamagedJournalCanBeProducedAgain(t *testing.T) {
 	}
 	broker := startBroker(t, dir)
 	defer broker.stop(t, syscall.SIGTERM)
-	bootstrap, to := "--bootstrap="+broker.ready["kafka"], filepath.Join(t.TempDir(), "rescued")
+	bootstrap := "--bootstrap=" + broker.ready["kafka"]
+	to := filepath.Join(t.TempDir(), "rescued")
 	kept, err := filepath.Glob(filepath.Join(dir, "journal.*.damaged"))
 	if len(kept) != 1 {
 		t.Fatalf("journals that were set aside = %v, %v; want 1", kept, err)

@@ -74,7 +74,8 @@ func TestDoctorMendsMirrorThatIsPausedOrLacksSource(t *testing.T) {
 	slow.Test(t)
 	t.Parallel()
 	source := startBroker(t, t.TempDir())
-	old, b := &securityBed{t: t, bootstrap: "--bootstrap=" + source.ready["kafka"]}, embeddedBed(t, 1, nil)
+	old := &securityBed{t: t, bootstrap: "--bootstrap=" + source.ready["kafka"]}
+	b := embeddedBed(t, 1, nil)
 	b.must("", "mirror", "create", "old", old.asSource())
 	expectRemedy := func(remedy string) {
 		t.Helper()

@@ -130,7 +130,8 @@ func TestGroupDoesNotCommitMessageOfUnknownTypeUnseen(t *testing.T) {
 
 func TestGroupDoesNotCommitValueUnseenThatMatchesAsText(t *testing.T) {
 	slow.Test(t)
-	const late, early = `{"at":"2026-01-31T12:00:00"}`, `{"at":"2026-01-31T08:00:00"}`
+	const late = `{"at":"2026-01-31T12:00:00"}`
+	const early = `{"at":"2026-01-31T08:00:00"}`
 	bootstrap := brokerWithTopic(t)
 	must(t, early+"\n"+late, "produce", "t", bootstrap)
 	checkValues(t, bootstrap, "--where=at>=2026-01-31T09:00:00Z", "")

@@ -211,7 +211,8 @@ func TestRequestAboutBackupsFailsOnlyAfterTimeWithoutProgress(t *testing.T) {
 			n.replace("b1:9092", slowStore{b, 12, hangs})
 			c := n.client()
 			defer func() { _ = c.Close() }()
-			began, want := time.Now(), 2*time.Minute
+			began := time.Now()
+			want := 2 * time.Minute
 			if hangs {
 				want += 30 * time.Second
 			}

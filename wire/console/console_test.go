@@ -415,7 +415,8 @@ func TestTopicWithUnreachableLeaderIsShownOffline(t *testing.T) {
 
 func TestTopicPageShowsConfigsWithOriginAndDefault(t *testing.T) {
 	broker := newFakeBroker()
-	own, given := "1000", "1"
+	own := "1000"
+	given := "1"
 	broker.configs = []wire.ConfigEntry{
 		{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic, Synonyms: []wire.ConfigSynonym{
 			{Name: "retention.ms", Value: &own, Source: wire.SourceDynamicTopic}, {Name: "log.retention.hours", Value: &given, Source: wire.SourceDefault},

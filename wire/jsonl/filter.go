@@ -99,7 +99,8 @@ func (f Filter) Match(document []byte) (bool, error) {
 	case err != nil && f.operator == "!=" && !f.mayEqual(value):
 		return true, nil
 	case err != nil && f.orders() && f.hasFormOf(value.Str):
-		order, err = strings.Compare(value.Str, f.constant), nil
+		order = strings.Compare(value.Str, f.constant)
+		err = nil
 	}
 	switch {
 	case errors.Is(err, errOtherType) && (!f.orders() || value.Type == gjson.Null):

@@ -147,7 +147,8 @@ func TestListConfigResourcesFiltersByType(t *testing.T) {
 func TestClientMetricsHaveNoConfigs(t *testing.T) {
 	backend, _ := fakeBroker()
 	client := start(t, backend).dial(t)
-	describe, alter := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewPtrAlterConfigsRequest()
+	describe := kmsg.NewPtrDescribeConfigsRequest()
+	alter := kmsg.NewPtrAlterConfigsRequest()
 	describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: "all"}}
 	alter.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: "all"}}
 	if r := askAt[*kmsg.DescribeConfigsResponse](client, describe, 4).Resources[0]; r.ErrorCode != 0 || len(r.Configs) > 0 {

@@ -261,7 +261,8 @@ func (c *conn) setAside(s *fetchSession, q *kmsg.FetchRequest) {
 				f.released += r.released
 			}
 			records.Release()
-			r.outdated, f.reread = true, true
+			r.outdated = true
+			f.reread = true
 		}
 		return c.parkPart(s, q, r)
 	})
@@ -318,7 +319,8 @@ func (c *conn) readParts(parts []*fetchPart, q *kmsg.FetchRequest, whole bool) {
 			continue
 		}
 		f.released -= r.released
-		r.outdated, r.released = false, 0
+		r.outdated = false
+		r.released = 0
 		if err := topics.resolve(p); err != nil {
 			r.fetched = wire.FailedFetch(err)
 			f.urgent = true
@@ -420,11 +422,13 @@ func (f *fetchState) reset() {
 	f.releaseRecords()
 	clear(f.results)
 	clear(f.changed)
-	f.results, f.changed = f.results[:0], f.changed[:0]
+	f.results = f.results[:0]
+	f.changed = f.changed[:0]
 	f.records = 0
 	f.omitted = 0
 	f.released = 0
-	f.urgent, f.reread = false, false
+	f.urgent = false
+	f.reread = false
 	if max(f.width, cap(f.results), cap(f.ready)) <= partsKept && f.reserved.mayKeep(int64(cap(f.results))*resultBytes) {
 		return
 	}

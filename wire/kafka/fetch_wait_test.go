@@ -37,9 +37,11 @@ func withWaitingFetch(t *testing.T, partitions, minBytes, maxBytes int32, f func
 					w.fetch(named)
 					named = nil
 				}
-				w.epoch, w.wait = epoch, 1000
+				w.epoch = epoch
+				w.wait = 1000
 				w.asked = w.request(named)
-				w.asked.MinBytes, w.asked.MaxBytes = minBytes, maxBytes
+				w.asked.MinBytes = minBytes
+				w.asked.MaxBytes = maxBytes
 				w.send(w.asked)
 				synctest.Wait()
 				f(t, w)
@@ -53,7 +55,10 @@ func withWaitingFetch(t *testing.T, partitions, minBytes, maxBytes int32, f func
 
 // produce appends a batch. It returns the calls of the Backend that the append has caused, and the files that are open afterwards.
 func (w *waitingFetch) produce(partition int32, batch []byte) (calls, open int) {
-	w.backend.change(func() { w.backend.fetches, w.backend.parkings = 0, 0 })
+	w.backend.change(func() {
+		w.backend.fetches = 0
+		w.backend.parkings = 0
+	})
 	q := produceOf(9, w.topic, -1, batch)
 	q.Topics[0].Partitions[0].Partition = partition
 	w.producer.ask(q)
@@ -73,7 +78,8 @@ func (w *waitingFetch) answer() (bytes int, waited time.Duration) {
 }
 
 func TestWaitingFetchReadsOnlyThePartitionOfAnAppend(t *testing.T) {
-	const partitions, batches = 20, 50
+	const partitions = 20
+	const batches = 50
 	want := batches * len(batchOf(1, 100))
 	withWaitingFetch(t, partitions, int32(want), 1<<20, func(t *testing.T, w *waitingFetch) {
 		for i := range int32(batches - 1) {

@@ -289,15 +289,18 @@ func TestWaitingFetchWakesAfterAppendAndBlocksNoRequest(t *testing.T) {
 
 func TestFetchWithLargeMinBytesReadsOnlyThePartitionOfAnAppend(t *testing.T) {
 	bubble(t, nil, func(t *testing.T, b *nativetest.Broker, _ *native.Server, connect func() *rawClient) {
-		const partitions, appends = 20, 10
-		id, p := b.CreateTopic("t", partitions), connect().greet()
+		const partitions = 20
+		const appends = 10
+		id := b.CreateTopic("t", partitions)
+		p := connect().greet()
 		var reads atomic.Int32
 		b.FailFetch(func(*wire.Fetch) error {
 			reads.Add(1)
 			return nil
 		})
 		q := fetchOf(id, 0, time.Minute)
-		q.MinBytes, q.Partitions = 1<<20, slices.Repeat(q.Partitions, partitions)
+		q.MinBytes = 1 << 20
+		q.Partitions = slices.Repeat(q.Partitions, partitions)
 		for i := range q.Partitions {
 			q.Partitions[i].Partition = int32(i)
 		}

@@ -15,7 +15,10 @@ import (
 
 // compressedAs returns a batch of 50 records with the given compressed data.
 func compressedAs(codec Codec, data []byte) []byte {
-	return changed(holding(50, data), func(h *Header) { h.Attributes, h.MaxTimestamp = int16(codec), now+49 })
+	return changed(holding(50, data), func(h *Header) {
+		h.Attributes = int16(codec)
+		h.MaxTimestamp = now + 49
+	})
 }
 
 // writtenBy returns what a compressing writer makes of the records.
@@ -61,13 +64,15 @@ type variant struct {
 // variants returns forms of compressed data. The Java client 4.4 reads exactly those that are kept.
 func variants(t *testing.T, records []byte) []variant {
 	t.Helper()
-	const alone, size64K = lz4Version | lz4BlocksAlone, 0x40
+	const alone = lz4Version | lz4BlocksAlone
+	const size64K = 0x40
 	const (
 		window128M = 17 << 3
 		window144M = 17<<3 | 1
 		window2G   = 21 << 3
 	)
-	head, tail := records[:100], records[100:]
+	head := records[:100]
+	tail := records[100:]
 	frame := compressLZ4(nil, 0, records)
 	skippable := []byte{0x5A, 0x2A, 0x4D, 0x18, 2, 0, 0, 0, 'h', 'i'} // the same in LZ4 and zstd
 	framedSnappy := func(w io.Writer) *s2.Writer { return s2.NewWriter(w, s2.WriterSnappyCompat()) }

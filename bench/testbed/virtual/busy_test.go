@@ -194,7 +194,8 @@ func (b busy) absence() {
 	start()
 	b.awaitHealthy()
 	read, sent := b.copied(absent)
-	readShare, sentShare := float64(read-readBefore)/missing, float64(sent-sentBefore)/missing
+	readShare := float64(read-readBefore) / missing
+	sentShare := float64(sent-sentBefore) / missing
 	usual := quantile(b.crowd.takeWaits(), 0.9)
 	b.note("in sync after %v; %.2f times the missing bytes were read, and %.2f times sent; most producers waited up to %v",
 		time.Since(began), readShare, sentShare, usual)

@@ -40,7 +40,8 @@ func (s *scenario) expectCalmAfterFault() {
 
 // watchCalm checks, until end is called, that no guard acts: no partition changes, and no disk or link is given up.
 func (s *scenario) watchCalm() (end func()) {
-	endPartitions, endVerdicts := s.watchPartitions(), s.watchLog(`msg="disk hangs`, `msg="fencing brokers`, `msg="link is down`)
+	endPartitions := s.watchPartitions()
+	endVerdicts := s.watchLog(`msg="disk hangs`, `msg="fencing brokers`, `msg="link is down`)
 	return func() {
 		endPartitions()
 		endVerdicts()

@@ -86,7 +86,8 @@ func (d *Devices) writeBack(name string) {
 		if d.queues[root] == nil {
 			d.queues[root] = new(queue)
 		}
-		q, budget := d.queues[root], d.budget
+		q := d.queues[root]
+		budget := d.budget
 		d.mu.Unlock()
 		q.serve(max(timeFor(1, budget.Operations), timeFor(min(rest, operationBytes), budget.Bytes)))
 	}
@@ -134,7 +135,8 @@ type deviceVolume struct {
 
 // Sync pays for each file with unsynced writes. It also waits while a fault holds back the syncs of such a file.
 func (v deviceVolume) Sync() error {
-	devices, isBelow := v.fsys.devices, faultfs.Under(v.dir)
+	devices := v.fsys.devices
+	isBelow := faultfs.Under(v.dir)
 	devices.VolumeSyncs.Add(1)
 	devices.mu.Lock()
 	dirty := maps.Clone(devices.dirty)

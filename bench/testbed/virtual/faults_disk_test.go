@@ -108,7 +108,8 @@ func (s *scenario) allDisksStall() {
 
 // shortStall holds back the syncs of one broker once, for too short a time to be a reason for any change.
 func (s *scenario) shortStall() {
-	b, stall := s.aim(), pick(s.rng, time.Second, 4600*time.Millisecond, 4600*time.Millisecond)
+	b := s.aim()
+	stall := pick(s.rng, time.Second, 4600*time.Millisecond, 4600*time.Millisecond)
 	s.pause(20 * time.Second) // so that some stalls hit a trim of the journal
 	s.load.hurry()
 	s.note("the syncs of %s stall for %v", b, stall)

@@ -197,7 +197,8 @@ func (e *endpoint) connect(address string) (*conn, syscall.Errno) {
 	dialing := &conn{owner: e, peer: l.owner, local: from, remote: l.address, inbox: back, out: there}
 	accepted := &conn{owner: l.owner, peer: e, local: l.address, remote: from, inbox: there, out: back}
 	if e.host != ClientHost {
-		dialing.card, accepted.card = n.cardOf(e.host), n.cardOf(l.owner.host)
+		dialing.card = n.cardOf(e.host)
+		accepted.card = n.cardOf(l.owner.host)
 	}
 	if !l.dialed.put(accepted) {
 		return nil, syscall.ECONNREFUSED

@@ -74,7 +74,8 @@ func (c *conn) Write(p []byte) (n int, err error) {
 }
 
 func (c *conn) send(packet []byte) error {
-	network, size := c.owner.network, int64(len(packet))
+	network := c.owner.network
+	size := int64(len(packet))
 	if deadline := c.writeDeadline.Load(); deadline != nil && !deadline.IsZero() && time.Now().After(*deadline) {
 		return os.ErrDeadlineExceeded
 	}

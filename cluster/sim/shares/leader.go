@@ -187,7 +187,8 @@ func (l *leader) perform() {
 
 // write sends a write of the window to the share coordinator, and passes the outcome to the window.
 func (l *leader) write(q *wire.WriteShareState) {
-	w, window := l.w, l.window
+	w := l.w
+	window := l.window
 	written := func(s *wire.ShareState, commit uint64) {
 		if l.window != window {
 			return

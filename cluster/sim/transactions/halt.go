@@ -43,7 +43,8 @@ func (c *coordinator) halt(q *wire.HaltTransactions, done func(error)) {
 		case wire.Code(err) == wire.ConcurrentTransactions:
 			w.stats.RivalHalts++
 		case err == nil && !q.Release:
-			l.haltedCut, l.haltedBy = q.Cut, c
+			l.haltedCut = q.Cut
+			l.haltedBy = c
 		case err == nil && !l.isPresent():
 			w.stats.ReplacedHalts++
 		case err != nil && q.Release && l.haltedCut == q.Cut:

@@ -38,7 +38,8 @@ type protoPrinter struct {
 }
 
 func printProto(f *protoFile, style protoStyle) (string, error) {
-	p, file := &protoPrinter{protoStyle: style, file: f}, f.descriptor
+	p := &protoPrinter{protoStyle: style, file: f}
+	file := f.descriptor
 	p.header(file)
 	p.optionLines(file)
 	p.declarations(file, nil)
@@ -177,7 +178,8 @@ func (p *protoPrinter) messageBody(message protoreflect.MessageDescriptor) {
 	}
 	p.reserved(reserved, int32(protowire.MaxValidNumber), message.ReservedNames())
 	p.optionLines(message)
-	fields, spelledOut := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number), p.spelledOutBelow(message)
+	fields := ordered(p, listed(message.Fields()), protoreflect.FieldDescriptor.Number)
+	spelledOut := p.spelledOutBelow(message)
 	for _, field := range fields {
 		if declaredOneof(field) == nil && !isGroup(field) {
 			p.field(field, field.IsMap() && field.Message().Index() >= spelledOut)

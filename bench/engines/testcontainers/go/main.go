@@ -15,7 +15,8 @@ import (
 
 func main() {
 	ctx := context.Background()
-	image, mode := os.Args[1], os.Args[2]
+	image := os.Args[1]
+	mode := os.Args[2]
 	var container *kafka.KafkaContainer
 	if mode == "network" {
 		own := must(network.New(ctx))
