@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// diff has the lines in which the Go files differ from a commit. The text of a line lacks its indentation.
+// diff has the lines in which the Go files differ from a commit. The text of a line is the result of withoutAlignment.
 type diff struct {
 	added   map[string]map[int]string // text by path and line number
 	removed map[string]int            // number of removed lines by text
@@ -46,17 +46,20 @@ func parseDiff(text string) (*diff, error) {
 				path = strings.TrimSpace(name)
 			}
 		case line[0] == '-':
-			d.removed[strings.TrimSpace(line[1:])]++
+			d.removed[withoutAlignment(line[1:])]++
 		case line[0] == '+':
 			if d.added[path] == nil {
 				d.added[path] = map[int]string{}
 			}
-			d.added[path][next] = strings.TrimSpace(line[1:])
+			d.added[path][next] = withoutAlignment(line[1:])
 			next++
 		}
 	}
 	return d, nil
 }
+
+// withoutAlignment returns a line without the white space that gofmt changes when the lines around it change.
+func withoutAlignment(line string) string { return strings.Join(strings.Fields(line), " ") }
 
 // takeNew reports whether a line is new. A line that has only moved, also to another file, is not new. Each removed line
 // excuses one added line, so a second copy is new.

@@ -25,7 +25,7 @@ func TestOnlyPackedStatementsAreFound(t *testing.T) {
 		"switch n := f(); { case n > 0: }":      "",
 		"switch n := f(); n {}":                 "",
 		"switch v := f(); v.(type) {}":          "",
-		"a, b = 1, 2":                           "",
+		"for a, b := 0, 1; ; a, b = b, a+b {}":  "",
 		"a, b, c := f()":                        "",
 		"a, b, c = b, c, a":                     "",
 
@@ -42,10 +42,12 @@ func TestOnlyPackedStatementsAreFound(t *testing.T) {
 		"switch f(); v.(type) {}":          hiddenStatement,
 		"go func() { if f(); a {} }()":     hiddenStatement,
 
-		"a, b, c = 1, 2, 3":       manyValues,
-		"a, b, c := 1, 2, 3":      manyValues,
-		"var a, b, c = 1, 2, 3":   manyValues,
-		"const a, b, c = 1, 2, 3": manyValues,
+		"a, b = 1, 2":                       manyValues,
+		"a, b := 1, 2":                      manyValues,
+		"var a, b = 1, 2":                   manyValues,
+		"const a, b = 1, 2":                 manyValues,
+		"if a { b, c = 1, 2 }":              manyValues,
+		"if a, b, c := 1, 2, 3; a+b > c {}": manyValues,
 	} {
 		file, err := parser.ParseFile(token.NewFileSet(), "", source(statement), 0)
 		if err != nil {
@@ -83,12 +85,12 @@ func TestOldLinesPassAlsoAfterRenameOrMove(t *testing.T) {
 		git("add", name)
 	}
 	git("init")
-	write("kept.go", "if stays(); a {}", "if moves(); a {}", "if changes(); a {}")
+	write("kept.go", "if stays(); a {} // aligned", "if moves(); a {}", "if changes(); a {}")
 	write("old.go", "a, b, c = 1, 2, 3")
 	released := git("write-tree")
 
 	git("mv", "old.go", "renamed.go")
-	write("kept.go", "g()", "if stays(); a {}", "if changes(); b {}")
+	write("kept.go", "g()", "if stays(); a {}    // aligned", "if changes(); b {}")
 	write("new.go", "\tif moves(); a {}", "if moves(); a {}", "x, y, z = 1, 2, 3")
 
 	got, err := check(root, released)

@@ -9,11 +9,12 @@ import (
 
 const (
 	hiddenStatement = "the header hides a statement: write it on a line of its own"
-	manyValues      = "the line assigns three or more values: write one assignment in each line"
+	manyValues      = "the line assigns several values: write one assignment in each line"
 )
 
-// maxValues is the largest number of values in an assignment. Two values often belong together, as in "got, want := f(), 3".
-const maxValues = 2
+// maxHeaderValues is the largest number of values in an assignment in a header, which has no room for a second statement.
+// An example is "if got, want := f(), 3; got != want".
+const maxHeaderValues = 2
 
 type finding struct {
 	at      token.Pos
@@ -22,11 +23,22 @@ type finding struct {
 
 // findPacked returns the packed statements of a file.
 func findPacked(file *ast.File) (found []finding) {
+	inHeader := map[ast.Node]bool{}
 	for node := range ast.Preorder(file) {
-		if init, conditions := header(node); init != nil && !isTested(init, conditions) {
+		init, conditions := header(node)
+		if init != nil && !isTested(init, conditions) {
 			found = append(found, finding{init.Pos(), hiddenStatement})
 		}
-		if assignsMany(node) {
+		inHeader[init] = true
+		if loop, ok := node.(*ast.ForStmt); ok {
+			inHeader[loop.Init] = true
+			inHeader[loop.Post] = true
+		}
+		maxValues := 1
+		if inHeader[node] {
+			maxValues = maxHeaderValues
+		}
+		if assignsMany(node, maxValues) {
 			found = append(found, finding{node.Pos(), manyValues})
 		}
 	}
@@ -89,7 +101,7 @@ func addNames(named map[string]bool, node ast.Node) {
 }
 
 // assignsMany reports whether a node assigns or defines too many values. It allows variables to swap their values.
-func assignsMany(node ast.Node) bool {
+func assignsMany(node ast.Node, maxValues int) bool {
 	switch s := node.(type) {
 	case *ast.AssignStmt:
 		return len(s.Rhs) > maxValues && !slices.Equal(sortedTexts(s.Lhs), sortedTexts(s.Rhs))
