@@ -102,6 +102,8 @@ func (b *securedBroker) connect(cfg client.Config) *client.Client {
 // alter changes settings of the broker with Kafka's protocol, at the first listener. KEY=VALUE sets a key, and KEY deletes it.
 func (b *securedBroker) alter(changes ...string) error {
 	b.t.Helper()
+	// Start returns while the broker may still be fenced, and Kafka's clients do not see a fenced broker.
+	eventually(b.t, "the broker is ready", func() bool { return b.node.CheckReady() == nil })
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.address(0)))
 	if err != nil {
 		b.t.Fatal(err)
