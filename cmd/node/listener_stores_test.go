@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -99,11 +100,20 @@ func (b *securedBroker) connect(cfg client.Config) *client.Client {
 	return c
 }
 
+// awaitUnfenced waits until Kafka's clients can see the broker. Start may return before that.
+func (b *securedBroker) awaitUnfenced() {
+	b.t.Helper()
+	for deadline := time.Now().Add(time.Minute); b.node.CheckReady() != nil; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			b.t.Fatalf("readiness after a minute = %v, want nil", b.node.CheckReady())
+		}
+	}
+}
+
 // alter changes settings of the broker with Kafka's protocol, at the first listener. KEY=VALUE sets a key, and KEY deletes it.
 func (b *securedBroker) alter(changes ...string) error {
 	b.t.Helper()
-	// Start returns while the broker may still be fenced, and Kafka's clients do not see a fenced broker.
-	eventually(b.t, "the broker is ready", func() bool { return b.node.CheckReady() == nil })
+	b.awaitUnfenced()
 	c, err := kgo.NewClient(kgo.SeedBrokers(b.address(0)))
 	if err != nil {
 		b.t.Fatal(err)
