@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +22,8 @@ type smallRun struct {
 	latency        measure.Quantiles
 	writes         volume.Writes
 	journalAppends float64
+	fetches        int64   // answers with records that the consumers got
+	idlePercent    float64 // CPU time of the other contestants, in percent of all cores
 }
 
 const journalShareName = "appends to journals, % of records × replicas"
@@ -30,46 +34,37 @@ func (r smallRun) journalShare() float64 { return 100 * r.perRecord(r.journalApp
 
 func (r smallRun) diskMBPerSecond() float64 { return float64(r.writes.Bytes) / micros(r.cost.Elapsed) }
 
-func (b *smallBed) measureAll(ctx context.Context, loads []smallLoad) error {
-	if err := b.warm(ctx); err != nil {
-		return fmt.Errorf("warm up: %w", err)
-	}
-	for range b.flags.rounds {
-		for _, l := range loads {
-			if err := b.prepareTopic(ctx); err != nil {
-				return err
-			}
-			var err error
-			if l.copy == nil {
-				err = b.measureLoad(ctx, l)
-			} else if b.kafka == nil {
-				err = b.measureCopies(ctx, l)
-			}
-			if err != nil {
-				return fmt.Errorf("%s: %w", l.name, err)
-			}
-		}
-	}
-	return nil
+// percentOfCores returns the CPU time of the brokers, in percent of all cores.
+func percentOfCores(c measure.Cost) float64 {
+	return 100 * c.Broker.Seconds() / c.Elapsed.Seconds() / float64(runtime.NumCPU())
 }
 
-// warm runs the closed loop in steps, and notes whether the CPU time per record still falls.
-func (b *smallBed) warm(ctx context.Context) error {
+// warm runs the closed loop in steps, and notes whether the CPU time per record still falls. If one of the loads has consumers, so has the
+// second half of each step, because a JVM compiles only the code that runs.
+func (b *smallBed) warm(ctx context.Context, loads []smallLoad) error {
 	if b.warmUp <= 0 {
 		return nil
+	}
+	parts := []smallLoad{{}}
+	if slices.ContainsFunc(loads, func(l smallLoad) bool { return l.consume }) {
+		parts = append(parts, smallLoad{consume: true})
 	}
 	third := max(1, int(b.warmUp/warmUpStep/3))
 	cpu := make([]float64, 3*third)
 	for i := range cpu {
-		if err := b.prepareTopic(ctx); err != nil {
-			return err
+		if b.needsTopic() {
+			if err := b.replaceTopic(ctx); err != nil {
+				return err
+			}
 		}
-		r, err := b.produce(ctx, 0, b.warmUp/time.Duration(len(cpu)))
-		if err != nil {
-			return err
+		for _, l := range parts {
+			r, err := b.runClients(ctx, l, b.warmUp/time.Duration(len(cpu)*len(parts)))
+			if err != nil {
+				return err
+			}
+			cpu[i] += r.cpuPerRecord() / float64(len(parts))
+			b.show(fmt.Sprintf("warm-up %d of %d", i+1, len(cpu)), r)
 		}
-		cpu[i] = r.cpuPerRecord()
-		b.show(fmt.Sprintf("warm-up %d of %d", i+1, len(cpu)), r)
 	}
 	verdict := "has stopped falling"
 	if isFalling(cpu) {
@@ -102,8 +97,16 @@ func (b *smallBed) measureLoad(ctx context.Context, l smallLoad) error {
 	add("disk writes per second and volume", float64(r.writes.Requests)/r.cost.Elapsed.Seconds()/smallBrokers)
 	add("KB written per record", r.perRecord(float64(r.writes.Bytes))/1000)
 	add("broker CPU per record, µs", r.cpuPerRecord())
-	add("producer CPU per record, µs", r.perRecord(micros(r.cost.Client)))
+	if l.consume {
+		add("producer and consumer CPU per record, µs", r.perRecord(micros(r.cost.Client)))
+		add("records per fetch", float64(r.records)/float64(r.fetches))
+	} else {
+		add("producer CPU per record, µs", r.perRecord(micros(r.cost.Client)))
+	}
 	add("kernel threads, % of all cores", r.cost.Kernel)
+	if len(b.all) > 1 {
+		add("idle brokers of the others, % of all cores", r.idlePercent)
+	}
 	add(memory.name, resident)
 	if b.kafka == nil {
 		add(journalShareName, r.journalShare())
@@ -114,7 +117,9 @@ func (b *smallBed) measureLoad(ctx context.Context, l smallLoad) error {
 // runOnce runs a load between two syncs of the volumes, so that postponed writes count too.
 func (b *smallBed) runOnce(ctx context.Context, l smallLoad) (r smallRun, err error) {
 	writesBefore, appendsBefore, err := b.syncAndCount(ctx)
-	if err = errors.Join(err, measure.TouchMemory(1e9)); err != nil {
+	const cachedPerSecond = 150e6 // bytes; about what the replicas add to the page cache and to the volumes
+	cached := min(1e9, cachedPerSecond*b.flags.load.duration.Seconds())
+	if err = errors.Join(err, measure.TouchMemory(int64(cached)), b.all.awaitQuiet(ctx)); err != nil {
 		return r, err
 	}
 	if l.copy != nil {
@@ -126,7 +131,7 @@ func (b *smallBed) runOnce(ctx context.Context, l smallLoad) (r smallRun, err er
 	work := func() (err error) {
 		var profiling errgroup.Group
 		profiling.Go(func() error { return b.profile(ctx, l.name) })
-		r, err = b.produce(ctx, l.rate, b.flags.load.duration)
+		r, err = b.runClients(ctx, l, b.flags.load.duration)
 		return errors.Join(err, profiling.Wait())
 	}
 	if l.limited {
@@ -150,10 +155,38 @@ func (b *smallBed) runOnce(ctx context.Context, l smallLoad) (r smallRun, err er
 	return r, err
 }
 
+// runClients runs the producers, and the consumers if the load has some. The run ends with the last acknowledgement. The consumers may then
+// still receive their last records.
+func (b *smallBed) runClients(ctx context.Context, l smallLoad, duration time.Duration) (r smallRun, err error) {
+	if !l.consume {
+		return b.produce(ctx, l.rate, duration)
+	}
+	ctx, cancel := context.WithTimeout(ctx, duration+3*time.Minute)
+	defer cancel()
+	consumers, err := connectSmallConsumers(ctx, b.producers, b.workload(), b.flags.consumers)
+	if err != nil {
+		return r, err
+	}
+	defer consumers.close()
+	got, err := consumers.consumeWhile(ctx, func() (err error) {
+		r, err = b.produce(ctx, l.rate, duration)
+		return err
+	})
+	if err == nil && got.records != r.records {
+		err = fmt.Errorf("the consumers have received %d records, but %d were acknowledged", got.records, r.records)
+	}
+	r.fetches = got.fetches
+	return r, err
+}
+
 // produce runs the producers at a rate, or with 0 in a closed loop.
 func (b *smallBed) produce(ctx context.Context, rate int, duration time.Duration) (smallRun, error) {
 	ctx, cancel := context.WithTimeout(ctx, duration+2*time.Minute)
 	defer cancel()
+	others, err := measure.Start(b.all.pidsExcept(b)...)
+	if err != nil {
+		return smallRun{}, err
+	}
 	var took []time.Duration
 	cost, err := measureCost(b.pids(), nil, func() (err error) {
 		if rate == 0 {
@@ -163,8 +196,11 @@ func (b *smallBed) produce(ctx context.Context, rate int, duration time.Duration
 		}
 		return err
 	})
+	idle, idleErr := others.Stop()
 	b.written += int64(len(took) * b.flags.load.valueBytes)
-	return smallRun{run: newRun(int64(len(took)), b.flags.load, cost), latency: measure.NewQuantiles(took)}, err
+	b.produced = time.Now()
+	r := smallRun{run: newRun(int64(len(took)), b.flags.load, cost), latency: measure.NewQuantiles(took), idlePercent: percentOfCores(idle)}
+	return r, errors.Join(err, idleErr)
 }
 
 func (b *smallBed) syncAndCount(ctx context.Context) (writes volume.Writes, journalAppends float64, err error) {

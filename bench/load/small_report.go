@@ -18,9 +18,26 @@ type smallReport struct {
 }
 
 type smallRow struct {
-	Load     string               `json:"load"`
-	Quantity string               `json:"quantity"`
-	Values   map[string][]float64 `json:"values"` // by contestant, one for each round
+	Load     string                    `json:"load"`
+	Quantity string                    `json:"quantity"`
+	Values   map[string][]float64      `json:"values"` // by contestant, one for each round
+	Ratios   map[string]measure.Spread `json:"ratios"` // by other contestant: the value of thisVersion divided by the other's, in each round
+}
+
+// compare calculates the ratios from the rounds that both contestants have completed.
+func (row *smallRow) compare() {
+	own := row.Values[thisVersion]
+	for other, theirs := range row.Values {
+		var each []float64
+		for round := range min(len(own), len(theirs)) {
+			if theirs[round] != 0 {
+				each = append(each, own[round]/theirs[round])
+			}
+		}
+		if other != thisVersion && len(each) > 0 {
+			row.Ratios[other] = measure.NewSpread(each)
+		}
+	}
 }
 
 // adder returns a function that adds a value of one round.
@@ -28,9 +45,11 @@ func (r *smallReport) adder(contestant, load string) func(quantity string, value
 	return func(quantity string, value float64) {
 		i := slices.IndexFunc(r.Rows, func(row smallRow) bool { return row.Load == load && row.Quantity == quantity })
 		if i < 0 {
-			i, r.Rows = len(r.Rows), append(r.Rows, smallRow{load, quantity, map[string][]float64{}})
+			i = len(r.Rows)
+			r.Rows = append(r.Rows, smallRow{load, quantity, map[string][]float64{}, map[string]measure.Spread{}})
 		}
 		r.Rows[i].Values[contestant] = append(r.Rows[i].Values[contestant], value)
+		r.Rows[i].compare()
 	}
 }
 
@@ -48,11 +67,7 @@ func (r *smallReport) write(w io.Writer) {
 		own := measure.NewSpread(row.Values[first])
 		fmt.Fprintf(w, "\n%s\t%s\t%s", row.Load, row.Quantity, medianAndRange(own))
 		for _, other := range others {
-			theirs, quotient := measure.NewSpread(row.Values[other]), "-"
-			if theirs.Median != 0 {
-				quotient = number(own.Median / theirs.Median)
-			}
-			fmt.Fprintf(w, "\t%s\t%s", medianAndRange(theirs), quotient)
+			fmt.Fprintf(w, "\t%s\t%s", medianAndRange(measure.NewSpread(row.Values[other])), medianAndRange(row.Ratios[other]))
 		}
 	}
 	fmt.Fprintf(w, "\n\n%s\n", strings.Join(r.Notes, "\n"))

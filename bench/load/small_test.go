@@ -13,15 +13,18 @@ import (
 	"github.com/troupe-mq/troupe/wire/slow"
 )
 
-func TestSmallReportComparesMediansWithEachContestant(t *testing.T) {
+func TestSmallReportComparesTheValuesOfEachRound(t *testing.T) {
 	r := &smallReport{Contestants: []string{"Troupe", "before", "Kafka"}}
-	for _, value := range []float64{900, 200, 300} {
+	for _, value := range []float64{900, 200, 300, 400} { // the last round has ended early
 		r.adder("Troupe", "moves")("p99", value)
 	}
-	r.adder("before", "moves")("p99", 150)
+	for _, value := range []float64{450, 400, 100} {
+		r.adder("before", "moves")("p99", value)
+	}
 	var out strings.Builder
 	r.write(&out)
-	const want = "Load\tQuantity\tTroupe\tbefore\tTroupe : before\tKafka\tTroupe : Kafka\nmoves\tp99\t300 (200-900)\t150\t2.00\t-\t-"
+	const want = "Load\tQuantity\tTroupe\tbefore\tTroupe : before\tKafka\tTroupe : Kafka\n" +
+		"moves\tp99\t350 (200-900)\t400 (100-450)\t2.00 (0.500-3.00)\t-\t-"
 	if got := strings.TrimSpace(out.String()); got != want {
 		t.Errorf("report = %q, want %q", got, want)
 	}
@@ -29,10 +32,10 @@ func TestSmallReportComparesMediansWithEachContestant(t *testing.T) {
 
 func TestSmallScenarioTakesAllFiguresAndLeavesNoVolume(t *testing.T) {
 	slow.Test(t)
-	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
+	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --consumers 2 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
 	r := runOnVolumes(t, smallScenario(), sizes)
-	if len(r.Rows) != 34 {
-		t.Fatalf("rows = %v, want 34", r.Rows)
+	if len(r.Rows) != 46 {
+		t.Fatalf("rows = %v, want 46", r.Rows)
 	}
 	for _, row := range r.Rows {
 		// This also fails if the brokers take the records for duplicates, or write them to another disk.

@@ -70,6 +70,19 @@ func Sync(volumes ...*Volume) (sum Writes, _ error) {
 	return sum, nil
 }
 
+// Discard returns the memory of deleted files to the machine.
+func Discard(volumes ...*Volume) error {
+	if _, err := Sync(volumes...); err != nil { // ext4 frees blocks only with the commit of the deletion
+		return err
+	}
+	for _, v := range volumes {
+		if _, err := run("fstrim", v.Dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // run returns the output of a tool. It takes no context, because it also cleans up after an interrupt.
 func run(tool string, args ...string) (string, error) {
 	out, err := exec.Command(tool, args...).CombinedOutput()
