@@ -40,8 +40,8 @@ func smallScenario() scenario {
   backup     a fixed rate, without and with backups; not for Kafka
 Each load also exists with a limit on the volumes, for example as closed-iops.
 
-All systems run side by side, and get each load in turns. A ratio is the median of the ratios of the rounds, with their range. Many short
-rounds give the most exact ratio.`,
+All systems run side by side, and get each load in turns. A ratio is the median of the ratios of the rounds, with their range. If the speed of
+the machine changes within seconds, compare also "broker CPU : client CPU": both are measured in the same run, so this quotient varies less.`,
 		example: "small --only '^closed' --kafka",
 		flags:   f.add, run: f.run,
 	}

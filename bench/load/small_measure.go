@@ -103,6 +103,7 @@ func (b *smallBed) measureLoad(ctx context.Context, l smallLoad) error {
 	} else {
 		add("producer CPU per record, µs", r.perRecord(micros(r.cost.Client)))
 	}
+	add("broker CPU : client CPU", float64(r.cost.Broker)/float64(r.cost.Client)) // the clients' work shows the present speed of the machine
 	add("kernel threads, % of all cores", r.cost.Kernel)
 	if len(b.all) > 1 {
 		add("idle brokers of the others, % of all cores", r.idlePercent)

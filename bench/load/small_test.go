@@ -34,8 +34,8 @@ func TestSmallScenarioTakesAllFiguresAndLeavesNoVolume(t *testing.T) {
 	slow.Test(t)
 	const sizes = "--only ^[a-z]+$ --producers 12 --partitions 6 --consumers 2 --rate 200 --rate-beside-copies 100 --copy-mb 5 --warm-up 1s --duration 1s"
 	r := runOnVolumes(t, smallScenario(), sizes)
-	if len(r.Rows) != 46 {
-		t.Fatalf("rows = %v, want 46", r.Rows)
+	if len(r.Rows) != 49 {
+		t.Fatalf("rows = %v, want 49", r.Rows)
 	}
 	for _, row := range r.Rows {
 		// This also fails if the brokers take the records for duplicates, or write them to another disk.
