@@ -33,6 +33,9 @@ func (d *Dir) RemoveLog(ref LogRef) error {
 	case disk.IsMissing(err) || err == nil && id != ref.ID:
 		return nil
 	case err == nil:
+		if l := d.openLog(ref.name()); l != nil && l.tail.stuck.Load() {
+			l.abandon() // its Close has failed, and the deletion must not wait for the room that it would free
+		}
 		err = d.closeBefore(ref.name())
 	}
 	if err == nil {
@@ -47,10 +50,7 @@ func (d *Dir) RemoveLog(ref LogRef) error {
 // MarkStray renames the directory of a partition that does not belong to this broker, so that the broker neither opens
 // nor deletes it. The partition's log must not be open.
 func (d *Dir) MarkStray(ref LogRef) error {
-	d.mu.Lock()
-	p := d.partitions[ref.name()]
-	d.mu.Unlock()
-	if p != nil && p.log != nil {
+	if d.openLog(ref.name()) != nil {
 		return fmt.Errorf("cannot mark %s as stray: the log is open", ref)
 	}
 	if err := d.checkReplayed(ref.name()); err != nil { // the next replay would not find the log

@@ -31,6 +31,7 @@ type Dir struct {
 	keeper  *keeper
 	journal *sharedJournal
 	trimmer *trimmer
+	tails   *tailWriter
 	scrub   *scrubber
 	cleaner *cleaner
 	opener  workQueue
@@ -50,7 +51,7 @@ type Dir struct {
 	lowerings      atomic.Uint64 // number of calls of noteLowering
 	savedLowerings atomic.Uint64 // value of Dir.lowerings when the last successful writeCheckpoints began
 
-	background sync.WaitGroup // keeper, trimmer, scrubber and cleaner
+	background sync.WaitGroup // keeper, trimmer, tailWriter, scrubber and cleaner
 	stopping   chan struct{}  // closed when they must stop
 
 	// Dir.boot identifies one boot of the machine together with one mount of the volume. After a process has crashed, the
@@ -129,6 +130,7 @@ func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, 
 	d.syncer, d.keeper, d.scrub, d.cleaner = newSyncer(d), newKeeper(d), &scrubber{d}, newCleaner(d)
 	d.truncator, d.journal = newTruncator(d), newSharedJournal(d)
 	d.trimmer = &trimmer{dir: d, journal: d.journal}
+	d.tails = newTailWriter(d)
 	if err := d.replayJournal(); err != nil {
 		d.syncer.closeVolume()
 		return nil, errors.Join(fmt.Errorf("its journal cannot be replayed: %w", err), lock.Close())
@@ -138,6 +140,7 @@ func OpenDir(fsys disk.FS, path string, cfg DirConfig, log *slog.Logger) (*Dir, 
 	go d.syncer.run()
 	d.background.Go(d.keeper.run)
 	d.background.Go(d.trimmer.run)
+	d.background.Go(d.tails.run)
 	d.background.Go(d.scrub.run)
 	d.background.Go(d.cleaner.run)
 	return d, nil
@@ -414,6 +417,9 @@ func (d *Dir) close(closeLog func(*Log) error) error {
 	d.keeper.tick() // finish the work that was requested while the logs were open
 	open := d.openLogs()
 	errs := inParallel(len(open), closeConcurrency, func(i int) error { return closeLog(open[i]) })
+	for _, l := range d.openLogs() {
+		l.abandon() // the disk has no room for its tail, so the journal stays for the next OpenDir
+	}
 	d.truncator.stop()
 	d.keeper.tick()
 	d.trimmer.close()

@@ -22,27 +22,36 @@ type journalState struct {
 
 func (s *journalState) unsettled() bool { return s.settled < s.last }
 
-// bytesForJournal returns the bytes of an entry for batches that were just written after the end of a segment, or nil if the syncer must
-// take them. The first append of a segment gets no entry, so a replay creates no file.
+// offerEntry returns the position at which an entry for the next n bytes of a segment begins, or 0 if the syncer must take them. The first
+// append of a segment gets no entry, so a replay creates no file.
 //
-// An entry continues bytes that are synced, or in earlier entries. If the syncer still works on the bytes before the batches, the entry
+// An entry continues bytes that are synced, or in earlier entries. If the syncer still works on the bytes before the append, the entry
 // has these bytes too. Otherwise a busy log would never get from the syncer to the journal.
-func (l *Log) bytesForJournal(cfg *LogConfig, s *segment, f *openFile, batches []byte) []byte {
-	if !cfg.Fsync || len(batches) > smallAppendBytes || !l.dir.journal.allowed.Load() {
-		return nil
+func (l *Log) offerEntry(cfg *LogConfig, s *segment, n int) int64 {
+	if !cfg.Fsync || n > smallAppendBytes || !l.dir.journal.allowed.Load() {
+		return 0
 	}
 	l.mu.RLock()
 	covered, flushed := s.covered, l.flushedSize
 	l.mu.RUnlock()
-	end := s.size + int64(len(batches))
+	end := s.size + int64(n)
 	if covered == 0 || end-flushed > maxWaitingBytes || !l.dir.journal.offer(l) {
+		return 0
+	}
+	return covered
+}
+
+// bytesForJournal returns the bytes of an entry, or nil for no entry. It begins at the result of offerEntry, and ends with batches that
+// were just appended at a position of f.
+func bytesForJournal(f *openFile, entryAt, at int64, batches []byte) []byte {
+	if entryAt == 0 {
 		return nil
 	}
-	if covered == s.size {
+	if entryAt == at {
 		return batches
 	}
-	all := make([]byte, end-covered)
-	if disk.ReadFull(f, all, covered) != nil || !areIntact(all) { // the kernel may have failed to write these pages
+	all := make([]byte, at+int64(len(batches))-entryAt)
+	if disk.ReadFull(f, all, entryAt) != nil || !areIntact(all) { // the kernel may have failed to write these pages
 		return nil
 	}
 	return all

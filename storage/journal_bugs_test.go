@@ -33,7 +33,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		"the flushed offset passes an unsynced large append", "CrashAtAnyStep/small_append_overtakes", brokenPromise,
-		runBefore("journal_append.go", "if covered == s.size {", "return batches"),
+		runBefore("journal_append.go", "if entryAt == at {", "return batches"),
 	},
 	{
 		"the recovery point follows the flushed offset", "OverrulesWrongBits/recovery_point$", `want "a 0 1`,

@@ -120,6 +120,14 @@ func (p *replayPlan) sizeOf(l *plannedLog, e journal.Entry) (int64, error) {
 	return l.sizes[e.Base], nil
 }
 
+// growth returns the bytes that all segments lack.
+func (p *replayPlan) growth() (bytes int64) {
+	for _, l := range p.logs {
+		bytes += l.growth
+	}
+	return bytes
+}
+
 // room returns the free bytes that the logs need, given the bytes that the replay adds to the segments of each. It omits the logs that
 // need none.
 func (p *replayPlan) room(added func(*plannedLog) int64) neededRoom {

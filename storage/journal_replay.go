@@ -17,7 +17,7 @@ import (
 // replayJournal writes the live entries of an earlier process to their segments, and ends its journal. Ordinary recovery then finds
 // these records. The journal's files change last, so after a crash the next start repeats every step.
 //
-// A mere kill needs the replay too: the kernel may still fail to write the pages of the segments.
+// A mere kill needs the replay too: the tails are lost, and the kernel may still fail to write the pages of the segments.
 func (d *Dir) replayJournal() error {
 	r, err := journal.Open(d.fsys, d.path, d.identity.Version >= journalFormat)
 	if err != nil {
@@ -195,7 +195,7 @@ func (d *Dir) replayEntries(from *journal.Reader, plan *replayPlan) error {
 		return err
 	}
 	if from.Checkpoint.Exists() && !d.ReplayPostponed() {
-		d.log.Info("journal replayed", "dir", d.path, "bytes", bytes, "took", d.cfg.Now().Sub(began))
+		d.log.Info("journal replayed", "dir", d.path, "bytes", bytes, "restored_bytes", plan.growth(), "took", d.cfg.Now().Sub(began))
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ func smallestRing(w *world) {
 // spareTaken kills the process on a full disk, on which another program has used up the freed spare of the ring.
 func spareTaken(w *world) {
 	liveEntries(w)
+	w.tick() // writes the tails, so the replay needs no room
 	w.kill()
 	w.takeSpare()
 }

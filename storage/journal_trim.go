@@ -140,6 +140,9 @@ func (t *trimmer) end() error {
 	d, j := t.dir, t.journal
 	j.setAccepting(false)
 	<-t.committer.done
+	if err := d.withSpare(t.committer.ring.Shape, t.writeTails); err != nil {
+		return err
+	}
 	if d.Err() != nil || !t.settleAll(0) {
 		return d.Err()
 	}
@@ -152,6 +155,16 @@ func (t *trimmer) end() error {
 		d.log.Info("journal removed: the segments have all its records", "dir", d.path)
 	}
 	return err
+}
+
+// writeTails writes the tails of the logs with entries.
+func (t *trimmer) writeTails() error {
+	for _, e := range t.journal.unsettledEntries() {
+		if err := e.log.tail.write(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // close ends the journal after the logs are closed. If that fails, the next OpenDir replays the journal.
@@ -184,8 +197,8 @@ func (t *trimmer) save(change func(*journal.Checkpoint)) error {
 	return d.writeCheckpoints()
 }
 
-// settleAll has the syncer settle all present entries, and returns false if the directory fails or closes first. It passes the logs a few
-// at a time, so that frames never wait for many writes.
+// settleAll has the syncer settle all present entries, and returns false if a tail is stuck, or the directory fails or closes first.
+// It passes the logs a few at a time, so that frames never wait for many writes.
 func (t *trimmer) settleAll(pause time.Duration) bool {
 	for rest := t.journal.unsettledEntries(); len(rest) > 0; {
 		n := min(len(rest), syncFilesMax)
@@ -200,7 +213,7 @@ func (t *trimmer) settleAll(pause time.Duration) bool {
 			t.dir.syncer.request(e.log)
 		}
 		for _, e := range rest[:n] {
-			if !t.journal.awaitSettled(e.log.name, e.last) {
+			if !t.journal.awaitSettled(e.log, e.last) {
 				return false
 			}
 		}
@@ -231,15 +244,15 @@ func (j *sharedJournal) unsettledEntries() (all []logEntries) {
 	return all
 }
 
-// awaitSettled returns true when an entry is settled, or false when the directory fails or closes.
-func (j *sharedJournal) awaitSettled(name string, entry journal.Position) bool {
+// awaitSettled returns true when an entry is settled, or false when the log's tail is stuck, or the directory fails or closes.
+func (j *sharedJournal) awaitSettled(l *Log, entry journal.Position) bool {
 	for {
 		j.mu.Lock()
-		e := j.logs[name]
+		e := j.logs[l.name]
 		settled := e == nil || e.settled >= entry
 		j.mu.Unlock()
-		if settled {
-			return true
+		if settled || l.tail.stuck.Load() {
+			return settled
 		}
 		select {
 		case <-j.settled:

@@ -281,7 +281,7 @@ func (w *world) append(names string, valueBytes int) {
 		b.Reset(record.None, 0, false)
 		b.Append(l.timestamp, []byte{byte(offset % distinctKeys)}, bytes.Repeat([]byte{byte(w.appends)}, valueBytes), nil)
 		batch := b.Finish(wire.NoProducer, -1, -1)
-		_, _, err := l.Append(batch, 1)
+		_, _, err := l.AppendToTail(batch, 1)
 		w.must(err)
 		l.batches[offset] = batch
 		w.rest()

@@ -5,6 +5,7 @@ import (
 	"sort"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -25,7 +26,7 @@ func (r LogRef) name() partitionName { return partitionName{r.Topic, r.Partition
 //	StartOffset ......... FlushedOffset ................. EndOffset
 //	first offset kept     end of the durable part         offset of the next record
 //
-// One goroutine at a time, the appender, may call Append, AppendReplicated, AdvanceStart, ApplyRetention, RequestSync,
+// One goroutine at a time, the appender, may append, and call AdvanceStart, ApplyRetention, RequestSync,
 // RequestTruncate and Close. Any goroutine may call everything else.
 type Log struct {
 	dir        *Dir
@@ -60,12 +61,14 @@ type Log struct {
 	// These parts say which locks guard their fields.
 	compaction compactionProgress
 	damage     damageState
+	tail       tail
 
 	lastSync chan error // result of the last sync, which Close waits for
 
 	// Used by the appender alone.
 	requested     wire.Offset // end of the log at the last RequestSync or entry in the journal
 	sinceSnapshot int64       // bytes appended since the last producer snapshot
+	appended      time.Time   // time of the last append
 	stamped       int64       // the last append time that was saved, ms; see appended_at.go
 	stampedIn     *segment    // the segment of the batch with this append time
 

@@ -26,6 +26,7 @@ type Metrics struct {
 	JournalAppends   prometheus.Counter
 	JournalOverflows prometheus.Counter
 	JournalSeconds   prometheus.Histogram
+	TailAppends      prometheus.Counter
 }
 
 // NewMetrics creates the metrics, and registers them unless reg is nil.
@@ -60,11 +61,12 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		JournalAppends:   counter("journal_appends_total", "Appends that a journal has made durable."),
 		JournalOverflows: counter("journal_overflows_total", "Small appends that needed a sync of their segment because the journal was full."),
 		JournalSeconds:   seconds("journal_sync_duration_seconds", "Duration of one write and sync of a journal."),
+		TailAppends:      counter("tail_appends_total", "Small appends that waited in memory, and reached their segment in one write with others."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.AppendBytes, m.SyncSeconds, m.SyncErrors, m.DirsOffline, m.DirsSlow, m.CorruptBatches,
 			m.OpenFiles, m.ReserveRefusals, m.ScrubbedBytes, m.GaveWaySeconds, m.CompactedBytes, m.KeptBytes,
-			m.Journals, m.JournalsDamaged, m.JournalAppends, m.JournalOverflows, m.JournalSeconds)
+			m.Journals, m.JournalsDamaged, m.JournalAppends, m.JournalOverflows, m.JournalSeconds, m.TailAppends)
 	}
 	return m
 }

@@ -77,6 +77,9 @@ func (m *Move) round(l *Log, last bool, pace func(int64) error) error {
 	}
 	files, err := l.sourceFiles()
 	if err == nil {
+		err = l.tail.write() // after the listing, so that the files have the listed sizes
+	}
+	if err == nil {
 		err = m.removeOthers(files)
 	}
 	for i := 0; err == nil && i < len(files); i++ {

@@ -37,6 +37,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 		dir: d, ref: ref, name: name.String(), path: filepath.Join(d.path, name.String()), requested: -1,
 		lastSync: make(chan error, 1),
 	}
+	l.tail.log = l
 	l.generation.Store(generations.Add(1))
 	l.stable.Store(math.MaxInt64)
 	l.transactionsFrom.Store(unknownTransactions)
@@ -68,13 +69,7 @@ func (d *Dir) OpenLog(ref LogRef, cfg LogConfig) (*Log, error) {
 // closeBefore closes the open log of a partition. It waits until the directory's keeper, a background goroutine, has
 // finished its work on this log.
 func (d *Dir) closeBefore(name partitionName) error {
-	d.mu.Lock()
-	var before *Log
-	if p := d.partitions[name]; p != nil {
-		before = p.log
-	}
-	d.mu.Unlock()
-	if before != nil {
+	if before := d.openLog(name); before != nil {
 		if err := before.closeWith(nil); err != nil {
 			return err
 		}
@@ -85,6 +80,16 @@ func (d *Dir) closeBefore(name partitionName) error {
 	d.mu.Unlock()
 	if wait {
 		d.keeper.waitForTick()
+	}
+	return nil
+}
+
+// openLog returns the open log of a partition, or nil.
+func (d *Dir) openLog(name partitionName) *Log {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p := d.partitions[name]; p != nil {
+		return p.log
 	}
 	return nil
 }
@@ -196,6 +201,9 @@ func (d *Dir) OpenLogAsync(ref LogRef, cfg LogConfig, done func(*Log, error)) {
 // Close makes the log durable, saves indexes and a producer snapshot for the next start, and closes the log. The
 // appender must not use the log afterwards. During a truncation, Close saves no snapshot, because the producers' state may describe
 // removed batches.
+//
+// If the disk has no room for the log's tail, Close returns that error, and the log stays open. The next OpenLog of the partition would
+// otherwise lack durable records. Now it fails until it can close this log.
 func (l *Log) Close() error {
 	var producers FrozenProducers
 	if cfg := l.config.Load(); cfg.Producers != nil && !l.closed.Load() && !l.truncating.Load() {
@@ -206,6 +214,9 @@ func (l *Log) Close() error {
 
 // closeWith syncs and closes the log. It also saves the given producers as a snapshot, unless they are nil.
 func (l *Log) closeWith(producers FrozenProducers) error {
+	if err := l.tail.write(); disk.IsFull(err) {
+		return l.wrap("close", l.EndOffset(), err)
+	}
 	if l.closed.Swap(true) {
 		return nil
 	}
@@ -253,7 +264,7 @@ func (l *Log) saveForClose(producers FrozenProducers) error {
 	return l.saveForRecovery()
 }
 
-// abandon closes the log without writing anything.
+// abandon closes the log without syncing or saving anything.
 func (l *Log) abandon() {
 	l.abandoned.Store(true)
 	l.closed.Store(true)
@@ -262,6 +273,7 @@ func (l *Log) abandon() {
 
 // detach removes the log from the directory's list of open logs and closes its files.
 func (l *Log) detach() {
+	l.tail.close()
 	d := l.dir
 	d.mu.Lock()
 	d.recentlyClosed[l.ref.name()] = true

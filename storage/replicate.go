@@ -16,6 +16,15 @@ import (
 // batches of the first segments may have been appended; EndOffset then returns a higher offset than before. Batches
 // that belong to one segment are appended together or not at all.
 func (l *Log) AppendReplicated(batches []byte) (next wire.Offset, err error) {
+	return l.appendReplicated(batches, false)
+}
+
+// AppendReplicatedToTail is like AppendReplicated, but small batches may wait in memory: see AppendToTail.
+func (l *Log) AppendReplicatedToTail(batches []byte) (next wire.Offset, err error) {
+	return l.appendReplicated(batches, true)
+}
+
+func (l *Log) appendReplicated(batches []byte, mayWait bool) (next wire.Offset, err error) {
 	if err := l.checkAppend(len(batches)); err != nil {
 		return 0, err
 	}
@@ -38,7 +47,7 @@ func (l *Log) AppendReplicated(batches []byte) (next wire.Offset, err error) {
 			err = l.rollOrSnapshot(plan.roll)
 		}
 		if err == nil {
-			err = l.write(cfg, rest[:plan.bytes], plan.next)
+			err = l.write(cfg, rest[:plan.bytes], plan.next, mayWait)
 		}
 		if err != nil {
 			return 0, l.writeError("append", l.EndOffset(), err)

@@ -226,6 +226,10 @@ func (l *Log) ApplyRetention(now time.Time, highWatermark wire.Offset) (start wi
 	l.mu.RLock()
 	all := n == len(l.segments)
 	l.mu.RUnlock()
+	if all && n > 1 && l.tail.stuck.Load() { // the log cannot roll, but its sealed segments make room
+		all = false
+		n--
+	}
 	if all {
 		err = l.roll(l.EndOffset())
 	} else {

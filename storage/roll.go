@@ -119,6 +119,9 @@ func (l *Log) create(s *segment) error {
 // roll seals the active segment and begins a new one at base. It syncs nothing: the syncer syncs the old file and the
 // directory before the flushed offset enters the new segment.
 func (l *Log) roll(base wire.Offset) error {
+	if err := l.tail.write(); err != nil { // first, because recovery takes a gap between two segments after a kill for damage
+		return err
+	}
 	next := newSegment(base)
 	if err := l.create(next); err != nil {
 		return err

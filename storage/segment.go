@@ -163,7 +163,7 @@ func (l *Log) open(s *segment, slot *fileSlot, suffix string) (*openFile, error)
 	if suffix == logSuffix {
 		name = l.nameOf(s)
 	}
-	f, err := l.dir.files.open(slot, name)
+	f, err := l.dir.files.open(slot, name, &l.tail)
 	l.naming.RUnlock()
 	if s.truncatedAt.Load() == 0 {
 		// The file was removed, or it now belongs to a newer segment of the same name.

@@ -37,7 +37,7 @@ func (m *Truncate) fields(c *codec) {
 	}
 }
 
-func (m *Append) fields(c *codec)   { c.byHand(9, m) }
+func (m *Append) fields(c *codec)   { c.byHand(10, m) }
 func (m *Appended) fields(c *codec) { c.byHand(8, m) }
 
 func (m *Append) encode(e *Encoder) {
@@ -50,6 +50,7 @@ func (m *Append) encode(e *Encoder) {
 	e.int(int64(m.PrevEpoch))
 	e.int(int64(m.HighWatermark))
 	e.int(int64(m.LogStartOffset))
+	e.bool(m.MayWait)
 }
 
 func (m *Append) decode(d *Decoder) {
@@ -57,6 +58,9 @@ func (m *Append) decode(d *Decoder) {
 	m.Incarnation, m.Run = Incarnation(d.unsigned()), d.unsigned()
 	m.PrevOffset, m.PrevEpoch = integer[Offset](d), integer[LeaderEpoch](d)
 	m.HighWatermark, m.LogStartOffset = integer[Offset](d), integer[Offset](d)
+	if d.more() {
+		m.MayWait = d.bool()
+	}
 }
 
 func (m *Appended) encode(e *Encoder) {

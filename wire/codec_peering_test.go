@@ -23,7 +23,7 @@ func peerSamples() map[string]PeerMessage {
 		"probe":             &Probe{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4},
 		"position":          &Position{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: most, Run: 5, LastEpoch: NoEpoch, LogStartOffset: 6, LogEndOffset: 1 << 40, FlushedOffset: 8},
 		"truncate":          &Truncate{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: 1 << 63, Run: 5, To: 6, Reset: true, Unclean: true, Refill: true, Producers: "p"},
-		"append":            &Append{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: 5, Run: most, PrevOffset: 6, PrevEpoch: 3, HighWatermark: 7, LogStartOffset: 1, Batches: []byte("batches")},
+		"append":            &Append{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: 5, Run: most, PrevOffset: 6, PrevEpoch: 3, HighWatermark: 7, LogStartOffset: 1, MayWait: true, Batches: []byte("batches")},
 		"empty append":      &Append{Sender: someSender, Topic: someTopic, PrevEpoch: NoEpoch},
 		"appended":          &Appended{Sender: someSender, Topic: someTopic, Partition: 3, LeaderEpoch: 4, Incarnation: 5, Run: 6, LogEndOffset: 8, FlushedOffset: 7},
 		"raft step":         &RaftStep{Sender: someSender, Data: []byte("raft")},

@@ -146,6 +146,9 @@ type Append struct {
 	PrevEpoch      LeaderEpoch // epoch of the last batch before PrevOffset; NoEpoch without one
 	HighWatermark  Offset
 	LogStartOffset Offset
+	// MayWait means that the producer of the batches gets no answer before the ISR has fsynced them. So the follower need not write
+	// them to their segment at once.
+	MayWait bool
 
 	Batches []byte  // the payload; may be empty
 	Buffer  *Buffer // memory of Batches, retained for the receiver; may be nil

@@ -139,7 +139,7 @@ func (r *replicaActor) sendPiece(s *stream, piece *catchUpRead) {
 	s.room.shrink(len(piece.buffer.Bytes))
 	r.leader.Resumed(s.broker, r.sys.Now())
 	piece.buffer.Retain()
-	sent := r.sendAppend(s, piece.buffer.Bytes, piece.buffer, piece.next, piece.lastEpoch)
+	sent := r.sendAppend(s, &wire.Append{Batches: piece.buffer.Bytes, Buffer: piece.buffer}, piece.next, piece.lastEpoch)
 	if !sent && s.full {
 		s.unsent = piece
 		return

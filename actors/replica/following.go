@@ -191,7 +191,11 @@ func (r *replicaActor) write(m *wire.Append) (effects replica.FollowerEffects, w
 	r.writing = m.Batches
 	defer func() { r.writing = nil }()
 	r.log.SetAwaited(m.PrevOffset >= m.HighWatermark)
-	_, err := r.log.AppendReplicated(m.Batches)
+	appendTo := r.log.AppendReplicated
+	if m.MayWait {
+		appendTo = r.log.AppendReplicatedToTail
+	}
+	_, err := appendTo(m.Batches)
 	if err != nil {
 		r.metrics.refuse(wire.Code(err))
 		if !r.refuses { // log once, since the leader sends the batches again and again

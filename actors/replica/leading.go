@@ -150,7 +150,7 @@ func (r *replicaActor) onProduce(m *produceMsg) {
 	}
 	var end wire.Offset
 	if err == nil {
-		m.base, end, err = r.log.Append(m.Batches, r.leader.LeaderEpoch())
+		m.base, end, err = r.append(m)
 	}
 	if err != nil {
 		r.refuse(m, err)
@@ -167,6 +167,14 @@ func (r *replicaActor) onProduce(m *produceMsg) {
 	m.Buffer.Release()
 	r.perform(effects)
 	r.settle(m, end)
+}
+
+// append appends a batch to the log. The batch may wait in memory only if its answer waits for the fsync.
+func (r *replicaActor) append(m *produceMsg) (base, end wire.Offset, err error) {
+	if r.leader.AnswersAfterFlush(m.Acks) {
+		return r.log.AppendToTail(m.Batches, r.leader.LeaderEpoch())
+	}
+	return r.log.Append(m.Batches, r.leader.LeaderEpoch())
 }
 
 // refuse answers a batch that was not appended.
@@ -192,6 +200,11 @@ func (r *replicaActor) checkProducer(m *produceMsg, head *record.Header) (settle
 		}
 	}
 	duplicate, isDuplicate, err := r.producers.Check(b)
+	if isDuplicate && !r.leader.AnswersAfterFlush(m.Acks) {
+		if err := r.log.WriteTail(); err != nil { // the original may have had other acks
+			return false, err
+		}
+	}
 	if isDuplicate && !planted.DuplicateAppended {
 		m.Buffer.Release()
 		r.metrics.duplicate()

@@ -200,14 +200,14 @@ func (r *replicaActor) pushTail(m *produceMsg, end wire.Offset) {
 		if buffer != nil {
 			buffer.Retain()
 		}
-		r.sendAppend(s, m.Batches, buffer, end, r.leader.LeaderEpoch())
+		r.sendAppend(s, &wire.Append{Batches: m.Batches, Buffer: buffer, MayWait: r.leader.AnswersAfterFlush(m.Acks)}, end, r.leader.LeaderEpoch())
 	}
 }
 
-// sendAppend sends batches to a follower, and passes their buffer to the link. The parameter "next" is the offset after the
+// sendAppend adds the header to an Append, sends it to a follower, and passes its buffer to the link. The parameter "next" is the offset after the
 // last batch, and lastEpoch is the leader epoch of the last batch. It returns whether the link has taken them.
-func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer, next wire.Offset, lastEpoch wire.LeaderEpoch) bool {
-	m := &wire.Append{Batches: batches, Buffer: buffer}
+func (r *replicaActor) sendAppend(s *stream, m *wire.Append, next wire.Offset, lastEpoch wire.LeaderEpoch) bool {
+	bytes := len(m.Batches) // the link owns m afterwards
 	r.leader.Header(s.broker, m)
 	drains := s.link.drains.Load()
 	err := r.sys.Remotes.Post(s.pid, r.self.Id, m)
@@ -215,10 +215,10 @@ func (r *replicaActor) sendAppend(s *stream, batches []byte, buffer *wire.Buffer
 	case err == nil:
 		r.leader.Sent(s.broker, next, lastEpoch)
 		s.announceAt = time.Time{}
-		if len(batches) > 0 {
-			s.sent = append(s.sent, sentAppend{end: next, bytes: len(batches)})
-			s.inFlight += len(batches)
-			s.pace.Sent(int64(len(batches)))
+		if bytes > 0 {
+			s.sent = append(s.sent, sentAppend{end: next, bytes: bytes})
+			s.inFlight += bytes
+			s.pace.Sent(int64(bytes))
 		}
 	case errors.Is(err, peer.ErrFull):
 		s.full = true
@@ -360,7 +360,7 @@ func (r *replicaActor) onAnnounceTick(msg *announceTick) {
 		default:
 			m := &wire.Append{}
 			r.leader.Header(s.broker, m)
-			r.sendAppend(s, nil, nil, m.PrevOffset, m.PrevEpoch)
+			r.sendAppend(s, new(wire.Append), m.PrevOffset, m.PrevEpoch)
 		}
 	}
 }

@@ -13,6 +13,12 @@ func (l *Leader) Admit(acks wire.Acks) error {
 	return nil
 }
 
+// AnswersAfterFlush reports whether a batch is acknowledged only after the whole ISR has flushed it. Any other batch must survive a kill
+// as soon as a replica has appended it.
+func (l *Leader) AnswersAfterFlush(acks wire.Acks) bool {
+	return acks == wire.AcksAll && l.leadership.Fsync
+}
+
 // AwaitsFlush reports whether the answer to a batch with acks=1 waits for the leader's fsync. The argument "end" is the offset
 // after the batch.
 //

@@ -41,6 +41,9 @@ type foundDirectory struct {
 	identity storage.Identity
 }
 
+// tailsShare limits the tails of all logs to a part of the memory for clients: at most 64 MiB.
+const tailsShare = 32
+
 // openDirectories opens the log directories, except those that are offline.
 func (n *Node) openDirectories(context.Context) error {
 	metrics := storage.NewMetrics(n.registry)
@@ -50,6 +53,7 @@ func (n *Node) openDirectories(context.Context) error {
 	cfg.JournalBytes = n.cfg.Number("log.journal.bytes")
 	cfg.Cleaning = n.cfg.Cleaning(n.opts.Memory)
 	cfg.MaxOpenFiles, cfg.Work = n.files.segments, n.memory.Work
+	cfg.Tails = wire.NewBudget(clientMemory(n.opts.Memory) / tailsShare)
 	found, err := findDirectories(n.opts.FS, n.cfg.Data)
 	if err != nil {
 		return err
