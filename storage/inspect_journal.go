@@ -38,15 +38,20 @@ func InspectJournal(fsys disk.FS, path string) JournalReport {
 	if !found {
 		return JournalReport{}
 	}
-	first := readJournal(fsys, root, func(e journal.Entry) bool { return log == "" || e.Log == log })
+	first := readJournal(fsys, root, func(r JournalReport, e journal.Entry) {
+		if log == "" || e.Log == log {
+			r.compare(fsys, filepath.Join(root, e.Log), e)
+		}
+	})
 	if first.Damage == nil && len(first.patches) == 0 {
 		return first
 	}
 	// A running broker saves a checkpoint before it removes bytes, and a frame that it was writing is complete by now. So a finding
-	// counts only if a second pass agrees.
-	second := readJournal(fsys, root, func(journal.Entry) bool { return false })
+	// counts only if a second pass agrees. The patches whose entries are still live are the tails of that broker.
+	second := readJournal(fsys, root, func(r JournalReport, e journal.Entry) { r.confirm(first, filepath.Join(root, e.Log), e) })
 	if first.serial != second.serial || fmt.Sprint(first.Damage) != fmt.Sprint(second.Damage) {
-		return JournalReport{File: first.File}
+		first.Damage = nil
+		first.patches = second.patches
 	}
 	if kind := kindOf(path); kind != unknownFile && !kind.ofJournal() { // a single other file
 		first.Damage = nil
@@ -92,8 +97,8 @@ func absolute(path string) string {
 	return path
 }
 
-// readJournal checks a journal, and compares the wanted entries with their segments. An unreadable journal counts as damaged.
-func readJournal(fsys disk.FS, root string, wanted func(journal.Entry) bool) JournalReport {
+// readJournal checks a journal, and lets visit add patches for each live entry. An unreadable journal counts as damaged.
+func readJournal(fsys disk.FS, root string, visit func(JournalReport, journal.Entry)) JournalReport {
 	report := JournalReport{File: filepath.Join(root, journal.RingFile), patches: map[string][]segmentPatch{}}
 	id, _ := ReadIdentity(fsys, root) // Verify reports a damaged file
 	r, err := journal.Open(fsys, root, id.Version >= journalFormat)
@@ -103,9 +108,7 @@ func readJournal(fsys disk.FS, root string, wanted func(journal.Entry) bool) Jou
 	}
 	defer func() { _ = r.Close() }()
 	err = r.Each(func(e journal.Entry) error {
-		if wanted(e) {
-			report.compare(fsys, filepath.Join(root, e.Log), e)
-		}
+		visit(report, e)
 		return nil
 	})
 	report.serial, report.Damage = r.Checkpoint.Serial, cmp.Or(r.Damage, err)
@@ -133,6 +136,17 @@ func (r JournalReport) compare(fsys disk.FS, dir string, e journal.Entry) {
 			r.patches[segment] = append(r.patches[segment], segmentPatch{at, bytes.Clone(batch), h.BaseOffset, h.LastOffset()})
 		}
 		at, rest = at+int64(len(batch)), next
+	}
+}
+
+// confirm adds the patches of an earlier report that an entry still has.
+func (r JournalReport) confirm(earlier JournalReport, dir string, e journal.Entry) {
+	segment := absolute(filepath.Join(dir, offsetFile(e.Base, logSuffix)))
+	all := patchedFile{patches: earlier.patches[segment]}
+	for _, p := range all.within(e.At, e.At+int64(len(e.Batches))) {
+		if p.at >= e.At && bytes.HasPrefix(e.Batches[p.at-e.At:], p.batch) {
+			r.patches[segment] = append(r.patches[segment], p)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -120,17 +121,45 @@ func TestVerifyReportsDamagedMissingAndOlderJournal(t *testing.T) {
 	})
 }
 
-// ringOpenFS calls a function before each opening of a ring.
-type ringOpenFS struct {
+// openHookFS calls a function before each opening of a file.
+type openHookFS struct {
 	disk.OSFS
+	file   string
 	before func()
 }
 
-func (f ringOpenFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
-	if filepath.Base(name) == journal.RingFile {
+func (f openHookFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	if filepath.Base(name) == f.file {
 		f.before()
 	}
 	return f.OSFS.OpenFile(name, flag, perm)
+}
+
+func TestDumpOfBusyBrokerShowsTailsButNoTruncatedRecords(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		for _, l := range d.logs {
+			_, _, err := l.AppendToTail(batch(1, 0, "a"), 0)
+			must(t, err)
+		}
+		time.Sleep(10 * time.Millisecond)
+		passes := 0
+		busy := openHookFS{file: journal.CheckpointFile, before: func() {
+			if passes++; passes == 2 {
+				d.logs[1].RequestTruncate(4, false) // also saves a checkpoint
+				synctest.Wait()
+			}
+		}}
+		var only []string
+		must(t, Dump(busy, d.path, DumpOptions{}, func(d Dumped) error {
+			if d.OnlyInJournal {
+				only = append(only, fmt.Sprint(filepath.Base(filepath.Dir(d.File)), " ", d.Batch.BaseOffset))
+			}
+			return d.Damage
+		}))
+		if want := []string{"orders-0 5"}; !slices.Equal(only, want) {
+			t.Errorf("batches that are only in the journal = %q, want %q", only, want)
+		}
+	})
 }
 
 func TestJournalOfRunningBrokerRaisesNoAlarm(t *testing.T) {
@@ -139,7 +168,7 @@ func TestJournalOfRunningBrokerRaisesNoAlarm(t *testing.T) {
 		"the broker stops":      func(_ *testing.T, d inspected) { _ = d.Close() },
 	} {
 		withInspected(t, func(t *testing.T, d inspected) {
-			if r := InspectJournal(ringOpenFS{before: func() { work(t, d) }}, d.path); r.Damage != nil || len(r.OnlyInJournal()) > 0 {
+			if r := InspectJournal(openHookFS{file: journal.RingFile, before: func() { work(t, d) }}, d.path); r.Damage != nil || len(r.OnlyInJournal()) > 0 {
 				t.Errorf("%s: damage = %v, only in the journal = %v; want neither", name, r.Damage, r.OnlyInJournal())
 			}
 		})

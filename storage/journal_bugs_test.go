@@ -52,7 +52,7 @@ var plantedBugs = []plantedBug{
 		runBefore("journal_commit.go", "if err != nil && !disk.IsFull(err) {", "if disk.IsFull(err) { return nil }"),
 	},
 
-	// The tail.
+	// The tail of the ring.
 	{
 		"the tail moves before the segments are synced", "CrashAtAnyStep/^trim", brokenPromise,
 		neverTrue("journal_trim.go", "if !t.settleAll("),
@@ -85,6 +85,52 @@ var plantedBugs = []plantedBug{
 		"closed dirty files are not synced", "CrashAtAnyStep/closed_dirty", brokenPromise,
 		runBefore("syncer.go", "return s.volume.Sync()", "return nil"),
 	},
+
+	// The tails of segments.
+	{
+		"a sync passes the tail of a segment", "CrashAtAnyStep/^trim", brokenPromise,
+		replaceText("syncer.go", "err := l.tail.writeLocked()", "var err error; if !BUG { err = l.tail.writeLocked() }"),
+	},
+	{
+		"a sync passes a stuck tail", "CrashAtAnyStep/stuck_tail_and_sync", brokenPromise,
+		runBefore("syncer.go", "switch {\n\tcase !disk.IsFull(err):", "err = nil"),
+	},
+	{
+		"a tail that found no room counts as written", "FailureOfAnyCall/tails_grow_old", brokenPromise,
+		runBefore("tail.go", "if disk.IsFull(err) { // the next attempt", "if disk.IsFull(err) { err = nil }"),
+	},
+	{
+		"a tail whose write has failed counts as written", "FailureOfAnyCall/^trim", brokenPromise,
+		runBefore("tail.go", "if err != nil {\n\t\td.fail(", "err = nil"),
+	},
+	{
+		"a prompt append waits", "CrashAtAnyStep/prompt_append", "written record is lost",
+		runBefore("append.go", "l.SetAwaited(true)", "mayWait = true"),
+	},
+	{
+		"a prompt append overtakes the tail", "CrashAtAnyStep/prompt_append", "written record is lost|doubt without damage",
+		replaceText("append.go", "if err := l.tail.write(); err != nil {", "if BUG { f = &openFile{File: f.File, slot: new(fileSlot), tail: f.tail} } else if err := l.tail.write(); err != nil {"),
+	},
+	{
+		"a new segment overtakes the tail", "CrashAtAnyStep/new_segments", brokenPromise,
+		replaceText("roll.go", "if err := l.tail.write(); err != nil {", "if BUG {} else if err := l.tail.write(); err != nil {"),
+	},
+	{
+		"a truncation overtakes a tail without an entry", "CrashAtAnyStep/tail_without_an_entry", brokenPromise + "|unwritten",
+		neverTrue("syncer.go", "|| !l.tail.isEmpty()"),
+	},
+	{
+		"a log closes with a stuck tail", "CrashAtAnyStep/stuck_tail_and_reopening", brokenPromise,
+		replaceText("open.go", "if err := l.tail.write(); disk.IsFull(err) {", "if BUG {} else if err := l.tail.write(); disk.IsFull(err) {"),
+	},
+	{
+		"a trim passes a stuck tail", "CrashAtAnyStep/stuck_tail_and_sync", brokenPromise,
+		runBefore("journal_trim.go", "return settled", "return true"),
+	},
+	{"readers miss the tail", "CrashAtAnyStep/tails_fill", "is corrupt", runBefore("tail.go", "inFile, copied := f.tail.read(", "return f.File.ReadAt(p, at)")},
+	{"a move misses the tail", "CrashAtAnyStep/copy_of", "the copy has", leaveOut("move_copy.go", "err = l.tail.write()")},
+	{"tails wait for ever", "CrashAtAnyStep/tails_grow_old", "unwritten", leaveOut("tail.go", "d.tails.list(t)")},
+	{"a stuck tail is not retried", "CrashAtAnyStep/stuck_tail_and_truncation", "still waits", leaveOut("tail.go", "d.syncer.request(l)")},
 
 	// Marks.
 	{

@@ -103,7 +103,8 @@ func (s story) failEachCall(t *testing.T) {
 	for i := range storage.Sample(t, len(faults)) {
 		w, fault := s.begin(t), faults[i]
 		if fault.Kind == faultfs.Sync {
-			w.disk.FailSync(fault.Nth, fault.Err) // also drops the pages
+			w.disk.FailSync(fault.Nth, fault.Err)
+			w.dropped = true
 		} else {
 			w.faults.Fail(fault)
 		}
@@ -157,7 +158,9 @@ func (w *world) verifyCrashes(t *testing.T, moment string, seed int) {
 	verify("power cut and loss of the recovery points")
 
 	w.mount(left.Kill())
+	w.cached = !w.dropped
 	verify("kill")
+	w.cached = false
 	w.powerCut()
 	verify("kill, start and power cut")
 }

@@ -26,6 +26,7 @@ type promisedLog struct {
 
 	batches map[wire.Offset][]byte // the only batches that the log may have
 	start   wire.Offset            // highest start that the log may have
+	written wire.Offset            // lowest end that the log may have after a kill
 	deleted bool                   // the log may be missing, but only as a whole
 
 	mu        sync.Mutex
@@ -74,6 +75,7 @@ func (l *promisedLog) withdraw(from wire.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.durable, l.withdrawn = min(l.durable, from), l.Generation()
+	l.written = min(l.written, from)
 }
 
 // forbid notes that the records from an offset on must not return, because their removal has ended.
@@ -125,6 +127,7 @@ func (w *world) verifyLog(d *storage.Dir, want *promisedLog) {
 
 	content, err := contentOf(l)
 	w.must(err)
+	w.expect(content.end >= want.written || !w.cached, "written record is lost: log %s ends at %d after a kill, want %d", name, content.end, want.written)
 	found := map[wire.Offset]bool{}
 	for rest := []byte(content.batches); len(rest) > 0; {
 		h, batch, after, err := record.Next(rest)

@@ -2,6 +2,7 @@ package storage_test
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -61,7 +62,9 @@ func manyPartitions(w *world) {
 	w.must(err)
 }
 
-var stories = []story{
+var stories = slices.Concat(journalStories, tailStories)
+
+var journalStories = []story{
 	// Appends.
 	{"small and large appends", liveEntries, func(w *world) {
 		w.journaled("c")

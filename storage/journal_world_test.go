@@ -28,6 +28,7 @@ import (
 //	journal_world_test.go     the actions of a story
 //	journal_promise_test.go   what must be on the disk
 //	journal_stories_test.go   the stories
+//	tail_stories_test.go      the stories of tails; the small appends of all other stories use tails too
 //	journal_crash_test.go     crashes and failing calls at each step of each story
 //	journal_damage_test.go    damaged, missing and older files
 //	journal_bugs_test.go      bugs that these tests must find
@@ -58,6 +59,9 @@ type world struct {
 	entries readableCounter // appends that the journal has made durable
 	appends int             // makes each value unique
 	hurried bool            // see hurry
+	prompt  bool            // see promptly
+	dropped bool            // the story loses unsynced pages, by a power cut or a failed sync
+	cached  bool            // the page cache has kept all writes so far
 	doubt   bool            // the journal is damaged, so each log must be short
 	rotten  bool            // the story has damaged a file other than the journal
 	err     error           // why the story has ended early
@@ -73,6 +77,7 @@ func (c *readableCounter) Add(n float64) { c.sum.Add(int64(n)) }
 func newWorld() *world {
 	w := &world{cfg: dirConfig("boot"), paths: []string{"data"}, logs: map[string]*promisedLog{}}
 	w.cfg.JournalBytes, w.cfg.CheckpointInterval, w.cfg.Cleaning.Interval = 24*journal.BlockBytes, time.Second, 0
+	w.cfg.Tails = wire.NewBudget(1 << 20)
 	w.cfg.Metrics = storage.NewMetrics(nil)
 	w.cfg.Metrics.JournalAppends = &w.entries
 	w.cfg.Now = func() time.Time { return time.Now().Add(time.Duration(w.skipped.Load())) }
@@ -193,11 +198,18 @@ func (w *world) kill() {
 	for _, d := range w.dirs {
 		_ = d.Close() // only ends the goroutines, because their disk is gone
 	}
+	if used := w.cfg.Tails.Used(); used != 0 {
+		panic(fmt.Sprintf("closed directories hold %d bytes for tails", used))
+	}
 	w.dirs = nil
 }
 
 // powerCut loses everything that is not synced.
-func (w *world) powerCut() { w.kill(); w.mount(w.disk.Crash(losingAll())) }
+func (w *world) powerCut() {
+	w.kill()
+	w.mount(w.disk.Crash(losingAll()))
+	w.dropped = true
+}
 
 // losingAll makes crashfs lose all unsynced content, and all unsynced changes of names.
 func losingAll() *rand.Rand { return rand.New(&choices{}) }
@@ -281,14 +293,28 @@ func (w *world) append(names string, valueBytes int) {
 		b.Reset(record.None, 0, false)
 		b.Append(l.timestamp, []byte{byte(offset % distinctKeys)}, bytes.Repeat([]byte{byte(w.appends)}, valueBytes), nil)
 		batch := b.Finish(wire.NoProducer, -1, -1)
-		_, _, err := l.AppendToTail(batch, 1)
+		appendTo := l.AppendToTail
+		if w.prompt {
+			appendTo = l.Append
+		}
+		_, end, err := appendTo(batch, 1)
 		w.must(err)
 		l.batches[offset] = batch
+		if w.prompt {
+			l.written = end
+		}
 		w.rest()
 		mayWait := w.gates != nil || w.hurried || !l.cfg.Fsync
 		w.expect(l.promised() > offset || mayWait, "record %d of log %s was not reported as synced", offset, name)
 		l.promise(storage.Synced{Generation: l.Generation(), UpTo: l.FlushedOffset()})
 	}
+}
+
+// promptly appends small records that must survive a kill at once, as with acks=1.
+func (w *world) promptly(names string) {
+	w.prompt = true
+	defer func() { w.prompt = false }()
+	w.small(names)
 }
 
 func (w *world) small(names string) { w.append(names, smallValueBytes) }

@@ -1,0 +1,88 @@
+package storage
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/troupe-mq/troupe/wire"
+)
+
+func TestOnlyFrequentSmallAppendsAreWorthTail(t *testing.T) {
+	for _, c := range []struct {
+		bytes int
+		since time.Duration
+		want  bool
+	}{
+		{1000, 0, true},
+		{1000, 300 * time.Millisecond, true},
+		{1000, time.Second, false},
+		{1000, -time.Hour, false}, // the clock was set back
+		{tailBytes / 2, 0, false},
+	} {
+		if got := isWorthTail(c.bytes, c.since); got != c.want {
+			t.Errorf("isWorthTail(%d, %s) = %t, want %t", c.bytes, c.since, got, c.want)
+		}
+	}
+}
+
+// lendWithTail appends two batches to the tail of a log. It returns all records of the log, and the bytes that they must have.
+func lendWithTail(t *testing.T, l *Log) (wire.Records, []byte) {
+	t.Helper()
+	want, err := os.ReadFile(l.file(0, logSuffix))
+	must(t, err)
+	for _, value := range []string{"b", "c"} {
+		b := batch(1, 0, value)
+		_, _, err := l.AppendToTail(b, 0)
+		must(t, err)
+		want = append(want, b...)
+	}
+	if l.tail.isEmpty() {
+		t.Fatal("the log has no tail")
+	}
+	records, err := l.Read(0, l.EndOffset(), 1<<20, true)
+	must(t, err)
+	return records, want
+}
+
+func TestEachRangeOfFileIncludesTail(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		records, want := lendWithTail(t, d.logs[0])
+		defer records.Release()
+		for from := 0; from < len(want)+20; from += 7 {
+			for n := 1; n < len(want)+20; n += 13 {
+				got := make([]byte, n)
+				wanted := make([]byte, n)
+				gotN, gotErr := records.File.ReadAt(got, int64(from))
+				wantN, wantErr := bytes.NewReader(want).ReadAt(wanted, int64(from))
+				if gotN != wantN || (gotErr == nil) != (wantErr == nil) || !bytes.Equal(got, wanted) {
+					t.Fatalf("ReadAt of %d bytes at %d = %d, %v; want %d, %v and the appended bytes", n, from, gotN, gotErr, wantN, wantErr)
+				}
+			}
+		}
+	})
+}
+
+func TestDescriptorForSendfileHasTail(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		records, want := lendWithTail(t, d.logs[0])
+		defer records.Release()
+		records.File.Descriptor()
+		if got, err := os.ReadFile(d.logs[0].file(0, logSuffix)); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("file after Descriptor has %d bytes, %v; want all %d", len(got), err, len(want))
+		}
+	})
+}
+
+func TestLentTailOutlivesDeletionOfItsLog(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		records, want := lendWithTail(t, d.logs[0])
+		defer records.Release()
+		must(t, d.DeleteLog(d.logs[0]))
+		if got, err := io.ReadAll(io.NewSectionReader(records.File, 0, int64(records.Length))); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("lent records after the deletion have %d bytes, %v; want all %d", len(got), err, len(want))
+		}
+	})
+}
