@@ -22,21 +22,23 @@ type journalState struct {
 
 func (s *journalState) unsettled() bool { return s.settled < s.last }
 
-// offerEntry returns the position at which an entry for the next n bytes of a segment begins, or 0 if the syncer must take them. The first
-// append of a segment gets no entry, so a replay creates no file.
+const noEntry = -1
+
+// offerEntry returns the position at which an entry for the next n bytes of a segment begins, or noEntry if the syncer must take them. The
+// first append of a segment gets no entry, so a replay creates no file.
 //
 // An entry continues bytes that are synced, or in earlier entries. If the syncer still works on the bytes before the append, the entry
 // has these bytes too. Otherwise a busy log would never get from the syncer to the journal.
 func (l *Log) offerEntry(cfg *LogConfig, s *segment, n int) int64 {
 	if !cfg.Fsync || n > smallAppendBytes || !l.dir.journal.allowed.Load() {
-		return 0
+		return noEntry
 	}
 	l.mu.RLock()
 	covered, flushed := s.covered, l.flushedSize
 	l.mu.RUnlock()
 	end := s.size + int64(n)
 	if covered == 0 || end-flushed > maxWaitingBytes || !l.dir.journal.offer(l) {
-		return 0
+		return noEntry
 	}
 	return covered
 }
@@ -44,7 +46,7 @@ func (l *Log) offerEntry(cfg *LogConfig, s *segment, n int) int64 {
 // bytesForJournal returns the bytes of an entry, or nil for no entry. It begins at the result of offerEntry, and ends with batches that
 // were just appended at a position of f.
 func bytesForJournal(f *openFile, entryAt, at int64, batches []byte) []byte {
-	if entryAt == 0 {
+	if entryAt == noEntry {
 		return nil
 	}
 	if entryAt == at {

@@ -88,7 +88,7 @@ var plantedBugs = []plantedBug{
 
 	// The tails of segments.
 	{
-		"a sync passes the tail of a segment", "CrashAtAnyStep/^trim", brokenPromise,
+		"a sync passes the tail of a segment", "CrashAtAnyStep/laps", brokenPromise,
 		replaceText("syncer.go", "err := l.tail.writeLocked()", "var err error; if !BUG { err = l.tail.writeLocked() }"),
 	},
 	{
@@ -96,7 +96,7 @@ var plantedBugs = []plantedBug{
 		runBefore("syncer.go", "switch {\n\tcase !disk.IsFull(err):", "err = nil"),
 	},
 	{
-		"a tail that found no room counts as written", "FailureOfAnyCall/tails_grow_old", brokenPromise,
+		"a tail that found no room counts as written", "FailureOfAnyCall/^trim", brokenPromise,
 		runBefore("tail.go", "if disk.IsFull(err) { // the next attempt", "if disk.IsFull(err) { err = nil }"),
 	},
 	{
@@ -112,7 +112,7 @@ var plantedBugs = []plantedBug{
 		replaceText("append.go", "if err := l.tail.write(); err != nil {", "if BUG { f = &openFile{File: f.File, slot: new(fileSlot), tail: f.tail} } else if err := l.tail.write(); err != nil {"),
 	},
 	{
-		"a new segment overtakes the tail", "CrashAtAnyStep/new_segments", brokenPromise,
+		"a new segment overtakes the tail", "CrashAtAnyStep/new_segment_follows", brokenPromise,
 		replaceText("roll.go", "if err := l.tail.write(); err != nil {", "if BUG {} else if err := l.tail.write(); err != nil {"),
 	},
 	{
@@ -127,7 +127,7 @@ var plantedBugs = []plantedBug{
 		"a trim passes a stuck tail", "CrashAtAnyStep/stuck_tail_and_sync", brokenPromise,
 		runBefore("journal_trim.go", "return settled", "return true"),
 	},
-	{"readers miss the tail", "CrashAtAnyStep/tails_fill", "is corrupt", runBefore("tail.go", "inFile, copied := f.tail.read(", "return f.File.ReadAt(p, at)")},
+	{"readers miss the tail", "CrashAtAnyStep/tails_fill", "unexpected EOF", runBefore("tail.go", "inFile, copied := f.tail.read(", "return f.File.ReadAt(p, at)")},
 	{"a move misses the tail", "CrashAtAnyStep/copy_of", "the copy has", leaveOut("move_copy.go", "err = l.tail.write()")},
 	{"tails wait for ever", "CrashAtAnyStep/tails_grow_old", "unwritten", leaveOut("tail.go", "d.tails.list(t)")},
 	{"a stuck tail is not retried", "CrashAtAnyStep/stuck_tail_and_truncation", "still waits", leaveOut("tail.go", "d.syncer.request(l)")},

@@ -94,9 +94,14 @@ var tailStories = []story{
 	}},
 	{"prompt append follows a tail", liveTails, func(w *world) {
 		w.hold(journal.RingFile)
-		w.small("a")
+		w.small("c a") // the frame with the entry of log a is not even written
 		w.promptly("a b")
 		w.small("a")
+	}},
+	{"new segment follows a tail", liveTails, func(w *world) {
+		w.hold(journal.RingFile)
+		w.small("c a")
+		w.roll("a")
 	}},
 	{"tail without an entry", smallestRing, func(w *world) {
 		w.hold(journal.CheckpointFile + "*")
