@@ -12,10 +12,11 @@
 //
 // These goroutines work on logs. Each directory has one of each, except for the appenders and readers:
 //
-//	appender   the replica actor: it appends batches to the page cache, and requests syncs and truncations
+//	appender   the replica actor: it appends batches to the page cache or a tail, and requests syncs and truncations
 //	syncer     fsyncs logs, and reports the result to LogConfig.Synced
 //	committer  makes small appends durable in the journal that the logs share, and also reports to LogConfig.Synced
 //	trimmer    creates the journal, and frees room in it
+//	tailWriter writes the small appends that have waited in memory for almost a second
 //	truncator  truncates and resets logs, and reports the result to LogConfig.Truncated
 //	keeper     writes indexes and checkpoints, removes files, checks the free space
 //	cleaner    compacts logs, at a limited rate
@@ -28,7 +29,7 @@
 //	recovery point    end of the records that recovery need not verify: they were fsynced before the last checkpoint
 //	synced offset     end of the records that are fsynced in the segments
 //	FlushedOffset     end of the records that are fsynced in the segments or in the journal
-//	EndOffset         end of the written records: the offset that the next record gets
+//	EndOffset         end of the appended records: the offset that the next record gets
 //
 //	recovery point <= synced offset <= FlushedOffset <= EndOffset         StartOffset <= EndOffset
 //
@@ -63,7 +64,7 @@
 // The files have Apache Kafka's format, so Kafka's tools read them. FORMAT.md describes every byte.
 //
 // Begin with log.go, append.go and roll.go, which begins new segments; then read.go, syncer.go, recover.go and keeper.go.
-// journal.go explains how small appends share their disk writes. inspect_journal.go reads the journal for Dump and Verify.
+// journal.go and tail.go explain how small appends share their disk writes. inspect_journal.go reads the journal for Dump and Verify.
 // journal_rescue.go finds the records of a damaged journal. checkpoint_offsets.go has the checksums and changes of checkpoints.
 // Followers use replicate.go, truncate.go, salvage.go and refill.go. find_by_time.go finds records by their timestamps.
 // transactions.go has the index of aborted transactions. compact.go is for topics that keep the last record of each key.

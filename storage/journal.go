@@ -11,14 +11,14 @@ import (
 // sharedJournal makes the small appends of all logs of a directory durable with one write (package journal). The segments get the same
 // bytes as without it, and are synced later.
 //
-//	appender    writes the segment, and adds an entry to the next frame        journal_append.go
+//	appender    appends to the segment, and adds an entry to the next frame    journal_append.go
 //	committer   writes and syncs frames, and moves the flushed offsets         journal_commit.go
 //	trimmer     creates the ring, has segments synced, and frees their room    journal_trim.go
 //	OpenDir     writes the live entries to the segments again                  journal_replay.go
 //
 // An entry is settled once its bytes are synced in the segment, or its log is deleted. Invariants:
 //   - Each byte below a flushed offset is in a synced segment, or in a live entry of a synced frame.
-//   - The tail and the marks pass only settled entries.
+//   - The tail of the ring and the marks pass only settled entries.
 //   - Before a segment gets shorter, or its name gets other content, a durable mark covers its entries.
 //   - A ring is removed only if the segments have all its live entries that are still needed (journal_plan.go).
 //   - An append never waits for the journal. The syncer takes what the journal does not.

@@ -42,7 +42,7 @@ func newLogDump() *cobra.Command {
 		Use:   "dump PATH...",
 		Short: "Show the content of log files",
 		Long: `Dump shows every batch of segments, and every entry of indexes, snapshots, checkpoints and the journal.
-After a power cut, a batch may be only in the journal. Dump shows it in its segment, with "onlyInJournal: true".
+A recent batch may be only in the journal. Dump shows it in its segment, with "onlyInJournal: true".
 ` + logPathHelp,
 		Example: `  troupe log dump troupe-data/access-log-0
   troupe log dump troupe-data/access-log-0/00000000000000000000.log --records
@@ -279,7 +279,7 @@ prints the file and the offset of each damaged place.
 ` + logPathHelp + `
 
 Verify reports a journal that is damaged, missing or older. It also names the records that are only in the journal, as
-after a power cut (with --json, on stderr). They are no damage.
+after a crash or under load (with --json, on stderr). They are no damage.
 
 A crash interrupts writes that were not synced, and the next start removes their traces. These are no damage either.
 For a partition outside its log directory, verify cannot know what was synced, and reports them.`,
