@@ -124,6 +124,26 @@ func TestAcksLeaderAwaitsFlushOnlyIfLeaderCommitsAlone(t *testing.T) {
 	}
 }
 
+func TestOnlyAcksAllWithFsyncAnswersAfterFlush(t *testing.T) {
+	for _, c := range []struct {
+		fsync bool
+		acks  wire.Acks
+		want  bool
+	}{
+		{true, wire.AcksAll, true},
+		{true, wire.AcksLeader, false},
+		{true, wire.AcksNone, false},
+		{false, wire.AcksAll, false},
+		{false, wire.AcksLeader, false},
+		{false, wire.AcksNone, false},
+	} {
+		l, _ := NewLeader(single(c.fsync), LogState{}, t0)
+		if got := l.AnswersAfterFlush(c.acks); got != c.want {
+			t.Errorf("AnswersAfterFlush(acks=%d) with fsync %t = %t, want %t", c.acks, c.fsync, got, c.want)
+		}
+	}
+}
+
 func TestMinISRIsAtMostReplicationFactor(t *testing.T) {
 	leadership := single(true)
 	leadership.MinISR = 2
