@@ -46,9 +46,11 @@ const tailsShare = 32
 
 // openDirectories opens the log directories, except those that are offline.
 func (n *Node) openDirectories(context.Context) error {
-	metrics := storage.NewMetrics(n.registry)
+	n.dirMetrics = storage.NewMetrics(n.registry)
 	cfg := storage.DefaultDirConfig()
-	cfg.Now, cfg.BootID, cfg.Metrics = n.opts.Now, n.opts.BootID, metrics
+	cfg.Now = n.opts.Now
+	cfg.BootID = n.opts.BootID
+	cfg.Metrics = n.dirMetrics
 	cfg.ReserveBytes = n.cfg.Number("log.dir.reserve.bytes")
 	cfg.JournalBytes = n.cfg.Number("log.journal.bytes")
 	cfg.Cleaning = n.cfg.Cleaning(n.opts.Memory)

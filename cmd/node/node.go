@@ -115,6 +115,7 @@ type Node struct {
 	connections rights.Connections // of clients, at all listeners
 	activity    wire.ClientActivity
 	dirs        []*storage.Dir
+	dirMetrics  *storage.Metrics
 	offline     []savedDirectory // directories whose disks are not mounted
 	clients     []*clientPort    // in the order of the configuration
 	users       *sasl.Users      // nil until a port needs it
@@ -408,3 +409,6 @@ func (n *Node) Ended() <-chan error { return n.ended }
 
 // Broker returns the actors of the broker, for tests.
 func (n *Node) Broker() *actors.Broker { return n.broker }
+
+// StorageMetrics returns the metrics of the log directories, for tests.
+func (n *Node) StorageMetrics() *storage.Metrics { return n.dirMetrics }

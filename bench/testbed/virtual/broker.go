@@ -79,12 +79,11 @@ func (b *Broker) Stop() {
 	}
 }
 
-// Kill ends the process as SIGKILL does. Its connections break, and the disk keeps all writes.
+// Kill ends the process as SIGKILL does. Its connections break, its memory is lost, and the disk keeps all writes.
 func (b *Broker) Kill() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.process.kill(false)
-	b.disk = b.disk.Kill()
+	b.process.kill(false, func() { b.disk = b.disk.Kill() })
 }
 
 // CutPower turns the machine off until the next Start. Its connections go silent, and rng chooses which unsynced writes are lost.
@@ -94,8 +93,7 @@ func (b *Broker) CutPower(rng *rand.Rand) {
 	if b.plugIn == nil {
 		b.plugIn = b.world.Network.Cut(b.Host, AnyHost)
 	}
-	b.process.kill(true)
-	b.disk = b.disk.Crash(rng)
+	b.process.kill(true, func() { b.disk = b.disk.Crash(rng) })
 	b.boots++
 }
 

@@ -18,6 +18,7 @@ import (
 // A seed chooses modest disks and links, a topic with up to thousands of partitions, and events that are small for such a cluster.
 // Clients keep the disks busy meanwhile. The test checks calm (calm_test.go), that calm delays no failover, and safety.
 func TestRandomLoadsLeaveClusterCalm(t *testing.T) {
+	var tails tailUse
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1<<32))
@@ -34,9 +35,11 @@ func TestRandomLoadsLeaveClusterCalm(t *testing.T) {
 					b.awaitSettled()
 				}
 				b.crowd.check(s.admin)
+				tails.count(s)
 			})
 		})
 	}
+	tails.show(t)
 }
 
 func chooseLimits(rng *rand.Rand) features {

@@ -75,6 +75,7 @@ func (p *process) serve(cfg config.Config) error {
 	if err != nil {
 		return err
 	}
+	p.world.addTailCounter(n.StorageMetrics().TailAppends)
 	p.running.Store(n)
 	select {
 	case <-p.life.Done():
@@ -84,9 +85,11 @@ func (p *process) serve(cfg config.Config) error {
 	return errors.Join(err, n.Stop(context.Background()))
 }
 
-func (p *process) kill(powerless bool) {
+// kill calls takeDisk before the process begins its stop, which would write what a real kill loses.
+func (p *process) kill(powerless bool, takeDisk func()) {
 	p.die()
 	p.sockets.end(powerless)
+	takeDisk()
 	p.signal()
 }
 

@@ -36,6 +36,7 @@ var (
 //
 // The seed does not fix the order of goroutines, so a failure may need several runs to show again.
 func TestRandomFaultsBreakNoGuarantee(t *testing.T) {
+	var tails tailUse
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			play(t, seed, chooseFeatures(seed), func(s *scenario) {
@@ -44,8 +45,13 @@ func TestRandomFaultsBreakNoGuarantee(t *testing.T) {
 					s.playRound()
 					s.awaitRecovery()
 				}
+				tails.count(s)
 			})
 		})
+	}
+	tails.show(t)
+	if tails.seeds >= seedsWithRestore && tails.restores == 0 {
+		t.Errorf("replays that have restored records after a kill in %d seeds = 0, want some", tails.seeds)
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
+
 	"github.com/troupe-mq/troupe/storage/objects/objectstest"
 	"github.com/troupe-mq/troupe/wire/client"
 )
@@ -28,6 +31,7 @@ type World struct {
 	mu     sync.Mutex
 	stores map[string]*objectstest.Memory // by URL
 	open   []io.Closer                    // clients, in the order of their creation
+	tails  []prometheus.Counter           // one for each start of a broker
 }
 
 // Run calls f with an empty world in virtual time, and then stops all brokers. If the test fails, Run saves their log in a file.
@@ -77,6 +81,24 @@ func (w *World) Store(url string) *objectstest.Memory {
 		w.stores[url] = objectstest.NewMemory()
 	}
 	return w.stores[url]
+}
+
+func (w *World) addTailCounter(c prometheus.Counter) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tails = append(w.tails, c)
+}
+
+// TailAppends returns the sum of troupe_storage_tail_appends_total over all processes so far.
+func (w *World) TailAppends() (sum int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.tails {
+		var m dto.Metric
+		_ = c.Write(&m) // a counter returns no error
+		sum += int(m.GetCounter().GetValue())
+	}
+	return sum
 }
 
 // Dial opens a connection from ClientHost.
