@@ -3,9 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"regexp"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -22,12 +24,14 @@ type killReport struct {
 	Consumed     int64             `json:"consumed"`    // records that were read back at the end
 	StartAgain   measure.Quantiles `json:"start_again"` // time from the start of the binary to an answered request
 	Unanswered   measure.Quantiles `json:"unanswered"`  // longest time in which a partition acknowledged no record, for each kill
+	Restores     int               `json:"restores"`    // kills that lost tails, whose records the replay of the journal restored
 	Problems     []string          `json:"problems"`    // the first few violations of each kind in each partition
 }
 
 type killFlags struct {
 	kills, brokers int
 	older          string // binary with which the brokers begin, or ""
+	alternate      string // the same, for a version with the journal
 }
 
 func killScenario() scenario {
@@ -36,15 +40,18 @@ func killScenario() scenario {
 		name: "kill", short: "Kill a broker under load, and check that no acknowledged record is lost",
 		long: `An idempotent producer writes 20,000 records per second with acks=all, while the broker is killed with SIGKILL and restarted again and again.
 At the end, the log must have each acknowledged record exactly once, in order, at the acknowledged offset. Every second kill waits
-until the broker uses its journal.
+until the broker uses its journal, and keeps the tails of segments in memory. If no replay has restored such a tail, further kills follow.
 
 With --upgrade-from, the brokers first change between a version without the journal and this one, each time after a kill. After finish-upgrade,
-the older version must refuse the directory.`,
+the older version must refuse the directory.
+
+With --alternate-with, a version with the journal must first restore the tails that a kill of this version has lost.`,
 		example: "kill --kills 100",
 		flags: func(set *pflag.FlagSet) {
 			set.IntVar(&f.kills, "kills", f.kills, "number of kills")
 			set.IntVar(&f.brokers, "brokers", f.brokers, "number of brokers, which are killed in turn")
 			set.StringVar(&f.older, "upgrade-from", "", "binary of a version with data format 1, with which the brokers begin")
+			set.StringVar(&f.alternate, "alternate-with", "", "binary of a version with data format 2, with which the brokers begin")
 		},
 		run: func(ctx context.Context, b *bench) (report, error) { return killUnderLoad(ctx, b, f) },
 	}
@@ -52,6 +59,7 @@ the older version must refuse the directory.`,
 
 func (r *killReport) write(w io.Writer) {
 	fmt.Fprintf(w, "kill -9 under load\t%d times\n", r.Kills)
+	fmt.Fprintf(w, "replays that restored lost tails\t%d\n", r.Restores)
 	fmt.Fprintf(w, "acknowledged\t%d records\n", r.Acknowledged)
 	fmt.Fprintf(w, "read back\t%d records\n", r.Consumed)
 	fmt.Fprintf(w, "time from a restart to an answered request\tmedian %s, largest %s\n", short(r.StartAgain.P50), short(r.StartAgain.Max))
@@ -73,18 +81,25 @@ const (
 	killTopic    = "killed"
 	killRate     = 20_000           // records per second
 	killPatience = 30 * time.Second // time limit for the first acknowledgements after a restart
+	maxTailKills = 20               // attempts to kill a broker while it has tails
 )
+
+var restoredTails = regexp.MustCompile(`journal replayed.* restored_bytes=[1-9]`)
 
 func killUnderLoad(ctx context.Context, b *bench, f killFlags) (*killReport, error) {
 	if f.brokers < 1 {
 		return nil, fmt.Errorf("--brokers is %d, want at least 1", f.brokers)
+	}
+	if f.older != "" && f.alternate != "" {
+		return nil, errors.New("--upgrade-from and --alternate-with exclude each other")
 	}
 	cluster, err := b.newCluster(ctx, f.brokers)
 	if err != nil {
 		return nil, err
 	}
 	partitions := int32(4)
-	if cluster.First = f.older; f.older == "" {
+	cluster.First = cmp.Or(f.older, f.alternate)
+	if f.older == "" {
 		cluster.Environment = []string{testbed.SmallJournal}
 	} else {
 		partitions = 32 // enough appends for a journal of the default size, since the older version refuses the setting
@@ -96,20 +111,51 @@ func killUnderLoad(ctx context.Context, b *bench, f killFlags) (*killReport, err
 		return nil, err
 	}
 	defer stage.Close()
-	if f.older != "" {
-		if err := upgradeWithKills(ctx, stage, f.older, cluster.Binary); err != nil {
-			return nil, err
-		}
+	switch {
+	case f.older != "":
+		err = upgradeWithKills(ctx, stage, f.older, cluster.Binary)
+	case f.alternate != "":
+		err = alternateWithKills(ctx, stage, f.alternate, cluster.Binary)
 	}
+	if err != nil {
+		return nil, err
+	}
+	r, err := killInTurn(ctx, stage, f.kills)
+	if err != nil {
+		return nil, err
+	}
+	if r.Problems, err = finishStage(ctx, stage); err != nil {
+		return nil, err
+	}
+	sent, acknowledged, failed := stage.Load.History.Counts()
+	if failed > 0 {
+		return nil, fmt.Errorf("the client reported %d of %d records as failed", failed, sent)
+	}
+	r.Acknowledged = acknowledged
+	r.Consumed = stage.Report.Evidence.Read
+	return r, nil
+}
+
+// killInTurn kills and restarts one broker after the other. Once it has seen tails, it goes on until a replay has restored some.
+func killInTurn(ctx context.Context, stage *chaos.Stage, kills int) (*killReport, error) {
+	r := &killReport{}
 	var startAgain, unanswered []time.Duration
-	for i := range f.kills {
-		broker := stage.Cluster.Members[i%f.brokers]
-		if i%2 == 1 {
-			if err := awaitJournal(ctx, broker); err != nil {
+	for hasTails := false; r.Kills < kills || hasTails && r.Restores == 0; r.Kills++ {
+		if r.Kills == kills+maxTailKills {
+			return nil, fmt.Errorf("no replay has restored records after %d kills", r.Kills)
+		}
+		broker := stage.Cluster.Members[r.Kills%len(stage.Cluster.Members)]
+		if r.Kills%2 == 1 {
+			if err := awaitCount(ctx, broker, journalMetric); err != nil {
 				return nil, err
 			}
+			err := awaitCount(ctx, broker, tailMetric)
+			if err != nil && !errors.Is(err, testbed.ErrNoMetric) { // an older version has no tails
+				return nil, err
+			}
+			hasTails = err == nil
 		}
-		if err := testbed.Sleep(ctx, time.Duration(50+rand.IntN(450))*time.Millisecond); err != nil {
+		if err := pauseBeforeKill(ctx); err != nil {
 			return nil, err
 		}
 		killed := stage.Now()
@@ -119,41 +165,43 @@ func killUnderLoad(ctx context.Context, b *bench, f killFlags) (*killReport, err
 			err = requestMetadata(ctx, broker.Kafka())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("restart after kill %d: %w", i+1, err)
+			return nil, fmt.Errorf("restart after kill %d: %w", r.Kills+1, err)
 		}
 		startAgain = append(startAgain, time.Since(broker.Process().Begun()))
 		if err := stage.Load.AwaitAcknowledged(ctx, nil, stage.Now(), killPatience); err != nil {
-			return nil, fmt.Errorf("kill %d: %w\n%s", i+1, err, broker.Process().Log())
+			return nil, fmt.Errorf("kill %d: %w\n%s", r.Kills+1, err, broker.Process().Log())
 		}
 		unanswered = append(unanswered, stage.Load.History.LongestSilence("", killTopic, stage.Observer.Led(-1), killed, stage.Now()))
+		if restoredTails.MatchString(broker.Process().Log()) {
+			r.Restores++
+		}
 	}
-	problems, err := finishStage(ctx, stage)
-	if err != nil {
-		return nil, err
-	}
-	r := &killReport{
-		Kills: f.kills, Consumed: stage.Report.Evidence.Read, StartAgain: measure.NewQuantiles(startAgain), Unanswered: measure.NewQuantiles(unanswered),
-		Problems: problems,
-	}
-	sent, acknowledged, failed := stage.Load.History.Counts()
-	if failed > 0 {
-		return nil, fmt.Errorf("the client reported %d of %d records as failed", failed, sent)
-	}
-	r.Acknowledged = acknowledged
+	r.StartAgain = measure.NewQuantiles(startAgain)
+	r.Unanswered = measure.NewQuantiles(unanswered)
 	return r, nil
 }
 
-// awaitJournal waits until the journal of a broker has made an append durable.
-func awaitJournal(ctx context.Context, broker *testbed.Member) error {
+func pauseBeforeKill(ctx context.Context) error {
+	return testbed.Sleep(ctx, time.Duration(50+rand.IntN(450))*time.Millisecond)
+}
+
+// Metrics which show that a broker uses its journal, and tails.
+const (
+	journalMetric = "troupe_storage_journal_appends_total"
+	tailMetric    = "troupe_storage_tail_appends_total"
+)
+
+// awaitCount waits until a counter of a broker is above 0.
+func awaitCount(ctx context.Context, broker *testbed.Member, metric string) error {
 	ctx, cancel := testbed.Within(ctx, killPatience)
 	defer cancel()
 	for {
-		appends, err := testbed.ReadMetrics(ctx, broker.Admin(), "troupe_storage_journal_appends_total")
-		if err == nil && appends[0] > 0 {
+		counts, err := testbed.ReadMetrics(ctx, broker.Admin(), metric)
+		if err == nil && counts[0] > 0 {
 			return nil
 		}
 		if err = cmp.Or(err, testbed.Sleep(ctx, 50*time.Millisecond)); err != nil {
-			return fmt.Errorf("broker %d does not use its journal: %w", broker.ID(), err)
+			return fmt.Errorf("wait for %s of broker %d to rise: %w", metric, broker.ID(), err)
 		}
 	}
 }

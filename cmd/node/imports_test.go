@@ -167,7 +167,7 @@ var mayImport = map[string][]string{
 	"bench/chaos/page":          {"wire", "bench/chaos", "bench/history", "bench/measure"},
 	"bench/chaos/page/pagetest": {"bench/chaos", "bench/history"},
 	"bench/load": {
-		"wire", "wire/record", "wire/sasl", "wire/client", "storage/objects", "storage/remote", "cluster/tier", "bench/measure", "bench/testbed", "bench/testbed/bucket", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/testbed/volume", "bench/history", "bench/chaos",
+		"wire", "wire/record", "wire/sasl", "wire/client", "storage", "storage/disk", "storage/objects", "storage/remote", "cluster/tier", "bench/measure", "bench/testbed", "bench/testbed/bucket", "bench/testbed/kafkaconnect", "bench/testbed/kafkastreams", "bench/testbed/secured", "bench/testbed/volume", "bench/history", "bench/chaos",
 	},
 	"bench/clients":                     {"bench/testbed", "bench/testbed/kafkaconnect", "wire/certs"},
 	"bench/clients/console":             {"bench/testbed"},
