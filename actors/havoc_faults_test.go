@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/storage/faultfs"
 	"github.com/troupe-mq/troupe/wire"
 )
@@ -73,6 +74,27 @@ func (h *havoc) breakSomething() {
 	if h.rng.IntN(2) == 0 {
 		h.awaitReady()
 	}
+}
+
+// killAllWithTails waits until the tail of a segment has records that the journal has made durable. It then kills all brokers, so that the
+// next start must restore these records.
+func (h *havoc) killAllWithTails() {
+	var id wire.BrokerID
+	var lost []storage.JournalRecords
+	h.awaitAtMost(time.Minute, "a broker has durable records in a tail", func() bool {
+		id = id%havocBrokers + 1
+		lost = storage.InspectJournal(h.disks[id], "/data").OnlyInJournal()
+		return len(lost) > 0
+	})
+	for i := range wire.BrokerID(havocBrokers) {
+		h.crash((id+i-1)%havocBrokers+1, false) // first the broker with the tail
+	}
+	if len(storage.InspectJournal(h.disks[id], "/data").OnlyInJournal()) == 0 {
+		h.t.Fatalf("the segments of broker %d have %+v after a kill, want that it has lost its tails", id, lost)
+	}
+	h.t.Logf("a kill of all brokers has lost the tails %+v of broker %d", lost, id)
+	h.startAll(1, 2, 3, 4)
+	h.settled()
 }
 
 func (h *havoc) pause(atMost time.Duration) { time.Sleep(time.Duration(h.rng.Int64N(int64(atMost)))) }

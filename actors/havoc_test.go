@@ -84,6 +84,9 @@ func TestAcknowledgedRecordsSurviveRandomFaults(t *testing.T) {
 				producers.Go(func() { h.disturb(ctx) })
 				h.breakThings()
 				h.settled()
+				if !h.replicated {
+					h.killAllWithTails()
+				}
 				time.Sleep(5 * time.Second)
 				stop()
 				producers.Wait()

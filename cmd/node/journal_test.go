@@ -31,7 +31,8 @@ func withJournal(bytes int) map[string]string {
 // second directory. The log of "three" starts above 0.
 type journalShop struct {
 	*diskSwap
-	early map[*virtual.Broker]diskCopy // the disks before the first entries of their journals
+	early     map[*virtual.Broker]diskCopy // the disks before the first entries of their journals
+	keptInOne int                          // records of "one" that survive the loss of the journal
 }
 
 const firstDir, secondDir = virtual.Data + "/a", virtual.Data + "/b"
@@ -42,7 +43,7 @@ const earlyRecords = 6
 func inJournalShop(t *testing.T, journalBytes int, do func(*journalShop)) {
 	t.Helper()
 	inVirtualCluster(t, withJournal(journalBytes), func(c *virtual.Cluster) {
-		s := &journalShop{early: map[*virtual.Broker]diskCopy{}, diskSwap: &diskSwap{
+		s := &journalShop{keptInOne: earlyRecords, early: map[*virtual.Broker]diskCopy{}, diskSwap: &diskSwap{
 			shop: &shop{Cluster: c, shopLedger: shopLedger{committed: map[string][]client.Record{}}}, victim: c.Brokers[0],
 		}}
 		for _, b := range c.Brokers {
@@ -136,7 +137,7 @@ func (s *journalShop) expectLossOnlyInSoleReplica() {
 	s.T.Helper()
 	s.Await("the brokers serve clients", s.allReady)
 	s.awaitWarning("the only replica of one/0")
-	s.committed["one"] = s.committed["one"][:earlyRecords]
+	s.committed["one"] = s.committed["one"][:s.keptInOne]
 	s.expectAllRecords()
 	for _, b := range s.Brokers {
 		names := fmt.Sprint(slices.Sorted(maps.Keys(b.Copy(secondDir))))
@@ -268,31 +269,46 @@ func TestPowerCutsWithJournalsLoseNoRecordAndCauseNoDoubt(t *testing.T) {
 	const rounds = 8 // for each cluster
 	seed := cmp.Or(*powerSeed, rand.Uint64())
 	t.Logf("replay with -run PowerCuts -power-cuts %d -power-seed %d", *powerCuts, seed)
-	rng, cuts, replays := rand.New(rand.NewPCG(seed, 0)), 0, 0
-	for ; cuts < *powerCuts && !t.Failed(); cuts += 3 * rounds {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	var count cutCount
+	for count.cuts < *powerCuts && !t.Failed() {
 		inJournalShop(t, 64<<10, func(s *journalShop) {
 			for range rounds {
-				replays += s.cutPowerUnderLoad(rng)
+				s.cutPowerUnderLoad(rng, &count)
 			}
 			if log := s.Log.Summary(); strings.Contains(log, "may lack") {
 				s.T.Errorf("a power cut has caused doubt:\n%s", log)
 			}
 		})
 	}
-	if t.Logf("after %d of %d power cuts, records were only in the journal", replays, cuts); replays == 0 {
-		t.Error("the test has not used the journal")
+	t.Logf("after %d of %d power cuts, records were only in the journal; %d cuts hit tails with such records", count.replays, count.cuts, count.tails)
+	if count.replays == 0 || count.tails == 0 {
+		t.Error("the test has not used the journal, or no tails")
 	}
 }
 
-// cutPowerUnderLoad returns the number of brokers that needed their journals afterwards.
-func (s *journalShop) cutPowerUnderLoad(rng *rand.Rand) (replays int) {
+// cutCount counts the power cuts of single brokers.
+type cutCount struct {
+	cuts    int
+	tails   int // cuts before which not even the page cache had all records of the journal
+	replays int // cuts after which the broker needed its journal
+}
+
+func (s *journalShop) cutPowerUnderLoad(rng *rand.Rand, count *cutCount) {
 	s.demandJournals()
+	s.produceToAll() // the next appends wait in tails
 	restarted := make(chan struct{})
 	time.AfterFunc(time.Duration(rng.Int64N(int64(50*time.Millisecond))), func() {
 		defer close(restarted)
+		s.killAll()
 		for _, b := range s.Brokers {
-			if b.CutPower(rng); needsReplay(b, secondDir) {
-				replays++
+			count.cuts++
+			if needsReplay(b, secondDir) {
+				count.tails++
+			}
+			b.CutPower(rng)
+			if needsReplay(b, secondDir) {
+				count.replays++
 			}
 		}
 		for _, b := range s.Brokers {
@@ -305,5 +321,4 @@ func (s *journalShop) cutPowerUnderLoad(rng *rand.Rand) (replays int) {
 	<-restarted
 	s.Await("the brokers serve clients", s.allReady)
 	s.expectAllRecords()
-	return replays
 }
