@@ -144,7 +144,8 @@ func TestDumpOfBusyBrokerShowsTailsButNoTruncatedRecords(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		passes := 0
 		busy := openHookFS{file: journal.CheckpointFile, before: func() {
-			if passes++; passes == 2 {
+			passes++
+			if passes == 2 {
 				d.logs[1].RequestTruncate(4, false) // also saves a checkpoint
 				synctest.Wait()
 			}
