@@ -34,7 +34,7 @@ func (d *Dir) RemoveLog(ref LogRef) error {
 		return nil
 	case err == nil:
 		if l := d.openLog(ref.name()); l != nil && l.tail.stuck.Load() {
-			l.abandon() // its Close has failed, and the deletion must not wait for the room that it would free
+			return d.DeleteLog(l) // its Close has failed, and the deletion must not wait for the room that it would free
 		}
 		err = d.closeBefore(ref.name())
 	}

@@ -417,8 +417,10 @@ func (d *Dir) close(closeLog func(*Log) error) error {
 	d.keeper.tick() // finish the work that was requested while the logs were open
 	open := d.openLogs()
 	errs := inParallel(len(open), closeConcurrency, func(i int) error { return closeLog(open[i]) })
-	for _, l := range d.openLogs() {
-		l.abandon() // the disk has no room for its tail, so the journal stays for the next OpenDir
+	for _, l := range open {
+		if !l.closed.Load() {
+			l.abandon() // the disk has no room for its tail, so the journal stays for the next OpenDir
+		}
 	}
 	d.truncator.stop()
 	d.keeper.tick()

@@ -93,7 +93,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		"a sync passes a stuck tail", "CrashAtAnyStep/stuck_tail_and_sync", brokenPromise,
-		runBefore("syncer.go", "switch {\n\tcase !disk.IsFull(err):", "err = nil"),
+		runBefore("syncer.go", "if !disk.IsFull(err) { // after another error", "err = nil"),
 	},
 	{
 		"a tail that found no room counts as written", "FailureOfAnyCall/^trim", brokenPromise,
@@ -121,7 +121,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		"a log closes with a stuck tail", "CrashAtAnyStep/stuck_tail_and_reopening", brokenPromise,
-		replaceText("open.go", "if err := l.tail.write(); disk.IsFull(err) {", "if BUG {} else if err := l.tail.write(); disk.IsFull(err) {"),
+		runBefore("tail.go", `return false, l.wrap("close"`, "l.tail.clear(); l.closed.Store(true)"),
 	},
 	{
 		"a trim passes a stuck tail", "CrashAtAnyStep/stuck_tail_and_sync", brokenPromise,

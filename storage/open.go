@@ -214,11 +214,8 @@ func (l *Log) Close() error {
 
 // closeWith syncs and closes the log. It also saves the given producers as a snapshot, unless they are nil.
 func (l *Log) closeWith(producers FrozenProducers) error {
-	if err := l.tail.write(); disk.IsFull(err) {
-		return l.wrap("close", l.EndOffset(), err)
-	}
-	if l.closed.Swap(true) {
-		return nil
+	if wasClosed, err := l.markClosed(); wasClosed || err != nil {
+		return err
 	}
 	defer l.detach()
 	if l.dir.Err() != nil {

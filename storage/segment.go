@@ -98,8 +98,8 @@ type segment struct {
 	// untimed says whether a batch in the first timesKnown bytes lacks a largest timestamp: see retention_untimed.go.
 	untimed    bool
 	timesKnown int64
-	// truncatedAt is the position where a truncation ended the segment, 0 if the whole segment was removed, and
-	// math.MaxInt64 if the segment was never truncated. A reader that began before the truncation may find invalid
+	// truncatedAt is the position where a truncation ended the segment, 0 if the whole segment was removed or its log was closed
+	// without its tail, and math.MaxInt64 if the segment was never truncated. A reader that began before the truncation may find invalid
 	// bytes after this position. They are not damage.
 	truncatedAt atomic.Int64
 	repairs     atomic.Uint64 // number of leader epochs that were corrected in the file

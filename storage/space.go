@@ -30,7 +30,7 @@ func (d *Dir) checkSpace() (mayResume bool) {
 	if free < max(d.cfg.ReserveBytes, 1) {
 		d.becomeFull()
 	}
-	return free >= resume && !d.Writable()
+	return free >= resume && !d.Writable() && d.tails.stuck.Load() == 0 // under a quota, tails are stuck despite the free space
 }
 
 // resumeAppends makes a full directory accept appends again, after it has written any lowered checkpoints. The caller holds keeper.ticking.

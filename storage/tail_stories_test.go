@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/troupe-mq/troupe/storage"
@@ -49,6 +50,14 @@ func (w *world) expectReadable(name string) {
 func liveTails(w *world) {
 	liveEntries(w)
 	w.journaled("b")
+	w.expectTails("a a b")
+}
+
+// tailsBeforeTick leaves tails so late that the next tick comes before their write.
+func tailsBeforeTick(w *world) {
+	w.startWithJournal()
+	time.Sleep(w.cfg.CheckpointInterval / 2)
+	w.journaled("a b a a b")
 	w.expectTails("a a b")
 }
 
@@ -143,11 +152,15 @@ var tailStories = []story{
 		w.expectRing(false)
 		w.small("a")
 	}},
-	{"stuck tail and sync", liveTails, func(w *world) {
+	{"stuck tail and sync", tailsBeforeTick, func(w *world) {
 		w.faults.Fail(faultfs.Rule{Kind: faultfs.Write, Match: faultfs.Base("*.log"), Err: syscall.EDQUOT, Short: 40, Times: -1})
 		w.trim()
 		w.trim()
 		w.expectReadable("a")
+		for range 10 { // under a quota, the volume has free space
+			w.expect(!w.dirs["data"].Writable(), "the directory accepts appends while a tail is stuck")
+			time.Sleep(200 * time.Millisecond)
+		}
 	}},
 	{"stuck tail and truncation", stuckTails, func(w *world) {
 		l := w.logs["a"]
@@ -177,6 +190,7 @@ var tailStories = []story{
 		w.must(w.dirs["data"].RemoveLog(w.logs["b"].ref))
 		w.freeDisk()
 		w.expectRing(false)
+		w.small("c")
 	}},
 	{"stuck tail and retention", func(w *world) { liveTails(w); w.roll("a"); w.journaled("a"); w.fillDisk() }, func(w *world) {
 		l := w.logs["a"]
@@ -191,4 +205,54 @@ var tailStories = []story{
 		w.expect(disk.IsFull(err), "Close of the directory = %v, want a full disk", err)
 		w.expectRing(true)
 	}},
+}
+
+func TestTailKeepsNoFileOpenBeyondLimit(t *testing.T) {
+	playStory(t, func(w *world) {
+		w.volume = true
+		w.cfg.MaxOpenFiles = 1
+		w.startWithJournal()
+		w.journaled("a b") // the only file that stays open is that of log a
+		w.large("a")
+		w.journaled("b b")
+		w.expectTails("")
+		w.journaled("a a")
+		w.expectTails("a a")
+	})
+}
+
+func TestLogWithoutItsStuckTailDoesNotOpenAfterFailedRemoval(t *testing.T) {
+	playStory(t, func(w *world) {
+		stuckTails(w)
+		l := w.logs["a"]
+		w.expect(l.Close() != nil, "Close with a stuck tail succeeded")
+		w.faults.Fail(faultfs.Rule{Kind: faultfs.Rename, Match: faultfs.Base(l.ref.String()), Err: syscall.ENOSPC})
+		w.expect(w.dirs["data"].RemoveLog(l.ref) != nil, "RemoveLog succeeded without its rename")
+		w.freeDisk()
+		_, err := w.dirs["data"].OpenLog(l.ref, l.cfg)
+		w.expect(err != nil, "the log opens without the records of its tail")
+	})
+}
+
+func TestDirectoryLetsSlowCloseOfLogFinish(t *testing.T) {
+	playStory(t, func(w *world) {
+		w.openDirs()
+		w.open("a b")
+		w.hold("*.log")
+		w.large("b") // keeps the syncer busy
+		w.small("a")
+		closers := []func() error{w.logs["a"].Close, w.logs["b"].Close, w.dirs["data"].CloseInUse}
+		closed := make(chan error, len(closers))
+		for _, do := range closers {
+			go func() { closed <- do() }()
+			w.rest()
+		}
+		w.release()
+		for range closers {
+			w.must(<-closed)
+		}
+		w.powerCut()
+		w.start()
+		w.expect(w.logs["a"].EndOffset() == 1, "log a lacks the record that its Close has synced")
+	})
 }

@@ -86,3 +86,16 @@ func TestLentTailOutlivesDeletionOfItsLog(t *testing.T) {
 		}
 	})
 }
+
+func TestReaderOfClosedLogTakesLostTailForNoDamage(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		l := d.logs[0]
+		records, _ := lendWithTail(t, l)
+		defer records.Release()
+		d.fail(io.ErrShortWrite)
+		must(t, l.Close())
+		if _, _, _, err := l.endBelow(l.activeSegment(), l.EndOffset()); err == nil || l.Damaged() {
+			t.Errorf("walk over the lost tail = %v, damaged = %t; want an error, but no damage", err, l.Damaged())
+		}
+	})
+}

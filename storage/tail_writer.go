@@ -1,12 +1,16 @@
 package storage
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // tailWriter writes the tails of a directory that nothing else has written within tailInterval, and retries the stuck ones. It is not
 // the keeper's goroutine, whose ticks wait for fsyncs.
 type tailWriter struct {
-	dir  *Dir
-	wake chan struct{}
+	dir   *Dir
+	wake  chan struct{}
+	stuck atomic.Int32 // number of stuck tails
 
 	mu    sync.Mutex
 	tails []*tail // for the next round
