@@ -22,6 +22,8 @@
 //     replaced is refused, too. These two rules do not apply to the process that the cluster has registered.
 //   - Send never blocks: it returns ErrFull if the queue of the link is full. The goroutine that reads a link waits for nothing
 //     except bytes from the other broker.
+//   - On a quiet link, Send itself writes the bytes that the socket takes at once (direct.go). It does so only while the writer has no
+//     bytes to write, and queues the rest before any other frame.
 //   - Sizes from the network are checked before memory is allocated. A panic while a message is handled ends the link, and not
 //     the process.
 //

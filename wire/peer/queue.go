@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -19,11 +20,13 @@ const maxSpareHeads = 1 << 20
 
 // queue has the messages that wait to be written to one link. A frame has a head and, for some kinds of messages, a
 // payload. The sender encodes the head directly into the batch queue.filling, and does not copy the payload. The writer
-// takes that whole batch and leaves an empty one.
+// takes that whole batch and leaves an empty one. On a quiet link, the sender writes its frame itself (direct.go).
 type queue struct {
 	limit    int
 	maxFrame int
 	wake     chan struct{} // capacity 1; signals messages to write
+	// tryWrite writes bytes to the link without waiting, and returns their number. It is nil if only the writer can write, as with TLS.
+	tryWrite func(b []byte) int
 
 	mu      sync.Mutex
 	filling *batch
@@ -31,6 +34,8 @@ type queue struct {
 	bytes   int    // bytes that are not written yet
 	full    bool   // a message was refused; Handler.LinkRoom must be called when there is room
 	closed  bool
+	taken   int // frames that the writer has taken since it found the queue empty
+	traffic traffic
 }
 
 // batch has the encoded frames that the writer takes together, in the order of Send. It is not a record batch.
@@ -76,23 +81,68 @@ func (q *queue) put(e wire.Envelope) error {
 		q.full = true
 		return ErrFull
 	}
-	q.bytes += size + frameOverhead
-	b.frames = append(b.frames, frame{headEnd: len(b.heads), size: size + frameOverhead, payload: payload, buffer: buffer})
+	idle := q.bytes == 0 // the writer has written all earlier frames, and has no batch in work
+	if idle && q.tryWrite != nil && size <= smallWriteBytes && q.traffic.takeDirect() {
+		q.writeDirectly(payload)
+		buffer.Release()
+		return nil
+	}
+	q.add(frame{size: size, payload: payload, buffer: buffer})
+	q.wakeWriter()
+	return nil
+}
+
+// writeDirectly writes the only head in the queue, and its payload. It leaves the bytes that the socket does not take to the writer.
+// The caller holds the mutex, so that no other frame comes between the two parts.
+func (q *queue) writeDirectly(payload []byte) {
+	b := q.filling
+	b.heads = append(b.heads, payload...)
+	b.heads = slices.Delete(b.heads, 0, q.tryWrite(b.heads))
+	if len(b.heads) > 0 {
+		q.add(frame{size: len(b.heads)})
+		q.wakeWriter()
+	}
+}
+
+// add queues a frame. The frame's head is the last one in queue.filling. The caller holds the mutex.
+func (q *queue) add(f frame) {
+	f.headEnd = len(q.filling.heads)
+	f.size += frameOverhead
+	q.bytes += f.size
+	q.filling.frames = append(q.filling.frames, f)
+}
+
+func (q *queue) wakeWriter() {
 	select {
 	case q.wake <- struct{}{}:
 	default:
 	}
-	return nil
+}
+
+// ping queues an empty frame, unless other frames wait. The writer calls ping, and then empties the queue.
+// A ping that bypassed the queue could land inside a frame that a sender has begun.
+func (q *queue) ping() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.bytes == 0 && !q.closed {
+		q.filling.heads = append(q.filling.heads, make([]byte, lengthBytes)...)
+		q.add(frame{size: lengthBytes})
+	}
 }
 
 // take returns the queued frames, or nil. The caller writes the batch, and then passes it to recycle.
 func (q *queue) take() *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.filling.frames) == 0 {
+	b := q.filling
+	if len(b.frames) == 0 {
+		if q.taken > 0 {
+			q.traffic.noteWakeUp(q.taken)
+			q.taken = 0
+		}
 		return nil
 	}
-	b := q.filling
+	q.taken += len(b.frames)
 	q.filling, q.spare = q.spare, nil
 	return b
 }
