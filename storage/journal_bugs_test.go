@@ -29,7 +29,7 @@ var plantedBugs = []plantedBug{
 	// Appends.
 	{
 		"Synced comes before the frame's sync", "CrashAtAnyStep/small_and_large", brokenPromise,
-		runBefore("journal_commit.go", "c.err = c.write(frame)", "for _, early := range c.commits { early.apply() }"),
+		runBefore("journal_commit.go", "c.err = c.write(frame)", "for _, early := range c.commits { early.apply(false) }"),
 	},
 	{
 		"the flushed offset passes an unsynced large append", "CrashAtAnyStep/small_append_overtakes", brokenPromise,

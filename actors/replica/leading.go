@@ -280,6 +280,10 @@ func (r *replicaActor) onLogSynced(msg *logSynced) {
 	if msg.generation != r.generation {
 		return
 	}
+	if msg.lent && len(r.shares.windows) > 0 { // share groups may read the log when the high watermark advances
+		r.sys.Send(r.self, &logSynced{generation: msg.generation, upTo: msg.upTo, err: msg.err})
+		return
+	}
 	if msg.err != nil {
 		r.failParked(wire.Errorf(wire.KafkaStorageError, "the log directory is offline"), wire.NoHint)
 		return

@@ -57,6 +57,7 @@ type logSynced struct {
 	generation uint64
 	upTo       wire.Offset
 	err        error
+	lent       bool // the replica may run on the goroutine of the journal's committer, and must not use the disk
 }
 
 type deleteRecords struct {

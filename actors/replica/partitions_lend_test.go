@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/troupe-mq/troupe/actors/system"
+	"github.com/troupe-mq/troupe/storage"
 	"github.com/troupe-mq/troupe/wire"
 )
 
@@ -51,4 +52,40 @@ func TestHangingDiskHoldsUpAtMostOneConnection(t *testing.T) {
 			}
 		})
 	}
+}
+
+// sharingLeader is a leader with a share group, whose reads of the log wait until the channel is closed.
+type sharingLeader struct {
+	*replicaActor
+	disk    chan struct{}
+	reports atomic.Int32
+}
+
+func (l *sharingLeader) Receive(ctx actor.Context) {
+	msg, ok := ctx.Message().(*logSynced)
+	switch {
+	case !ok:
+	case msg.lent:
+		l.leading(ctx) // panics if it goes on to the rules, which this leader lacks
+	default:
+		<-l.disk
+		l.reports.Add(1)
+	}
+}
+
+func TestLeaderWithShareGroupHandlesReportOutsideCommitter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sys := system.New(system.Config{Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		l := &sharingLeader{replicaActor: newReplica(replicaConfig{sys: sys}), disk: make(chan struct{})}
+		l.shares.windows = map[wire.GroupID]*shareWindow{"workers": nil}
+		l.self = sys.Root.Spawn(system.ChildProps(func() actor.Actor { return l }))
+		synctest.Wait()
+
+		l.reportSynced(storage.Synced{UpTo: 1, Lent: true})
+		close(l.disk)
+		synctest.Wait()
+		if got := l.reports.Load(); got != 1 {
+			t.Errorf("reports that the leader has got through its mailbox = %d, want 1", got)
+		}
+	})
 }
