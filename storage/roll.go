@@ -122,6 +122,7 @@ func (l *Log) roll(base wire.Offset) error {
 	if err := l.tail.write(); err != nil { // first, because recovery takes a gap between two segments after a kill for damage
 		return err
 	}
+	l.flushStamps(l.activeSegment())
 	next := newSegment(base)
 	if err := l.create(next); err != nil {
 		return err

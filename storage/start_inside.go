@@ -63,7 +63,7 @@ func (l *Log) startInside(cfg *LogConfig, h *record.Header, batch []byte) error 
 	l.epochs.trim(l.StartOffset())
 	l.mu.Unlock()
 	l.evictFiles(empty)
-	l.stamp(s, batch, l.dir.cfg.Now().UnixMilli())
+	l.stamp(s, batch, l.dir.cfg.Now().UnixMilli(), false)
 	l.afterAppend(len(batch))
 	return nil
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"io"
+	"math"
 	"os"
 	"testing"
 	"time"
@@ -73,6 +74,35 @@ func TestDescriptorForSendfileHasTail(t *testing.T) {
 		if got, err := os.ReadFile(d.logs[0].file(0, logSuffix)); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("file after Descriptor has %d bytes, %v; want all %d", len(got), err, len(want))
 		}
+	})
+}
+
+func TestAppendTimesOfTailsShareWritesAndSurviveClose(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		l := d.logs[0]
+		written := func() int { return len(l.readStamps(0, math.MaxInt64)) }
+		before := written()
+		times := map[wire.Offset]time.Time{}
+		for range 8 { // every second batch gets an entry
+			time.Sleep(stampInterval * 3 / 4)
+			base, _, err := l.AppendToTail(batch(1, 0, "a"), 0)
+			must(t, err)
+			times[base] = time.Now()
+		}
+		if got := written(); got != before {
+			t.Errorf("entries in the file = %d, want still %d", got, before)
+		}
+		expectTimes := func(when string) {
+			for offset, want := range times {
+				if got, _ := l.AppendedAt(offset); want.Sub(got) < 0 || want.Sub(got) > stampInterval {
+					t.Errorf("AppendedAt(%d) %s = %s, want up to %s before %s", offset, when, got, stampInterval, want)
+				}
+			}
+		}
+		expectTimes("while the entries wait")
+		l, err := d.OpenLog(l.ref, l.Config())
+		must(t, err)
+		expectTimes("after the reopening")
 	})
 }
 
