@@ -27,6 +27,7 @@ func withInspected(t *testing.T, do func(*testing.T, inspected)) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testDirConfig()
 		cfg.JournalBytes = 31 * journal.BlockBytes
+		cfg.Now = time.Now
 		dir, err := OpenDir(quickFS{}, memoryDir(t), cfg, slog.New(slog.DiscardHandler))
 		must(t, err)
 		defer func() { _ = dir.Close() }()

@@ -123,10 +123,11 @@ func (s *scenario) wrongDisk() {
 	right := copyDisks(b)
 	startPartner()
 	s.pause(8 * time.Second)
+	kept := "" // a directory whose right disk stays attached
 	if kind == "older" && s.Disks > 1 && len(s.shelf(b).former) == 0 && s.oneIn(2) {
-		dir := pick(s.rng, b.Config.Data...)
-		kind, wrong = "the right "+dir+" and older", maps.Clone(wrong)
-		wrong[dir] = right[dir]
+		kept = pick(s.rng, b.Config.Data...)
+		kind, wrong = "the right "+kept+" and older", maps.Clone(wrong)
+		wrong[kept] = right[kept]
 	}
 	s.note("%s starts with %s disks", b, kind)
 	attach(b, wrong)
@@ -139,6 +140,9 @@ func (s *scenario) wrongDisk() {
 	start = s.takeDown(b)
 	s.pause(5 * time.Second)
 	s.note("%s starts with the right disks", b)
+	if kept != "" {
+		right[kept] = b.Copy(kept) // the broker has used this disk meanwhile, so the first copy is an older one
+	}
 	attach(b, right)
 	start()
 }
