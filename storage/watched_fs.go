@@ -27,7 +27,7 @@ func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (disk.File,
 	if err != nil {
 		return nil, err
 	}
-	return &watchedFile{below: f, running: w.running, name: name}, nil
+	return &watchedFile{below: f, running: w.running, name: name, direct: flag&disk.Direct != 0}, nil
 }
 
 func (w watchedFS) Remove(name string) error {
@@ -138,6 +138,7 @@ type watchedFile struct {
 	below       disk.File
 	running     *operations
 	name        string
+	direct      bool         // see disk.Direct
 	unsynced    atomic.Int64 // bytes written since the last sync of the file or its volume began
 	volumeSyncs atomic.Int64 // operations.volumeSyncs at the last write
 }
@@ -148,7 +149,12 @@ func (w *watchedFile) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func (w *watchedFile) WriteAt(p []byte, at int64) (int, error) {
-	defer w.running.begin("write", w.name).end()
+	slot := operationSlot{Operation: Operation{"write", w.name}}
+	if w.direct { // the write waits for the disk; the Sync after it counts as progress
+		slot.Verb = "sync"
+		slot.further = furtherTime(int64(len(p)))
+	}
+	defer w.running.add(slot).end()
 	if n := w.running.volumeSyncs.Load(); w.volumeSyncs.Swap(n) != n {
 		w.unsynced.Store(0)
 	}

@@ -16,6 +16,9 @@
 //     another order. In each of these orders, a change comes after the changes that it depends on, as POSIX requires. A
 //     rename is whole or absent. A file whose name was never synced may be missing, even if its content was synced.
 //
+// A write to a file with the flag disk.Direct is also a step before its Sync. A power cut between the two is one in the middle of a
+// direct write, and tears it.
+//
 // Kill simulates the end of the process, without a power cut. It returns a file system that still has the page cache, which a later
 // Crash may lose.
 //

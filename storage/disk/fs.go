@@ -17,7 +17,7 @@ const (
 //
 // Names are paths as in package os, not as in package io/fs.
 type FS interface {
-	// OpenFile opens name with the flags of package os (O_RDONLY, O_RDWR, O_CREATE, O_EXCL, O_TRUNC).
+	// OpenFile opens name with the flags of package os (O_RDONLY, O_RDWR, O_CREATE, O_EXCL, O_TRUNC), and Direct.
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	Remove(name string) error
 	RemoveAll(name string) error

@@ -13,9 +13,12 @@ type OSFS struct{}
 
 // OpenFile implements FS.
 func (OSFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
-	f, err := os.OpenFile(name, flag, perm)
+	f, err := os.OpenFile(name, flag&^Direct, perm)
 	if err != nil {
 		return nil, err
+	}
+	if flag&Direct != 0 {
+		return withDirectWrites(&osFile{File: f}), nil
 	}
 	return &osFile{File: f}, nil
 }

@@ -19,6 +19,21 @@ func syncData(f *os.File) error {
 	}
 }
 
+// withDirectWrites returns a directFile on ext4 and XFS, and otherwise f. Other file systems may accept O_DIRECT and still use a cache,
+// and FUSE may leave O_DSYNC to a server that ignores it.
+func withDirectWrites(f *osFile) File {
+	var stat unix.Statfs_t
+	err := unix.Fstatfs(int(f.Fd()), &stat)
+	if err != nil || (stat.Type != unix.EXT4_SUPER_MAGIC && stat.Type != unix.XFS_SUPER_MAGIC) {
+		return f
+	}
+	direct, err := os.OpenFile(f.Name(), os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
+	if err != nil {
+		return f // some mount options, such as data=journal, refuse O_DIRECT
+	}
+	return &directFile{File: f, direct: &osFile{File: direct}}
+}
+
 // Preallocate implements Preallocator, but only for ext4. XFS allocates blocks in advance by itself, and Btrfs would stop compressing the file.
 func (f *osFile) Preallocate(from, to, keepFree int64) {
 	var stat unix.Statfs_t

@@ -12,6 +12,8 @@ import (
 
 func syncData(f *os.File) error { return f.Sync() }
 
+func withDirectWrites(f *osFile) File { return f }
+
 // WriteBack does nothing on this system.
 func WriteBack(*os.File, int64) error { return nil }
 

@@ -1,5 +1,7 @@
 package journal
 
+import "github.com/troupe-mq/troupe/storage/disk"
+
 // Buffer collects the entries of the next frame while the previous frame is being written. It is not safe for concurrent use.
 type Buffer struct {
 	saved Checkpoint // the newest durable checkpoint
@@ -37,6 +39,9 @@ func (b *Buffer) Add(e *Entry) (end Position, ok bool) {
 	end = b.start + Position(length)
 	if length > maxFrameBytes || int64(end-b.saved.Tail) > b.saved.Bytes {
 		return 0, false
+	}
+	if length > cap(b.open) { // append would lose the alignment that direct writes need
+		b.open = append(disk.Aligned(int(padded(int64(length + length/4))))[:0], b.open...)
 	}
 	if len(b.open) == 0 {
 		b.open = append(b.open, make([]byte, frameHeaderBytes)...)
