@@ -15,7 +15,8 @@ import (
 )
 
 // BenchmarkStartWithFullJournal measures the time until 300 logs are open and durable: without a journal, and with a full ring of
-// the default size whose records of 1 KB are missing in the segments. TMPDIR chooses the disk. The ring is in the page cache.
+// the default size whose records of 1 KB are missing in the segments. TMPDIR chooses the disk. On ext4 and XFS, the ring is
+// not in the page cache, since its writes are direct.
 func BenchmarkStartWithFullJournal(b *testing.B) {
 	for _, state := range []string{"none", "full"} {
 		b.Run("journal="+state, func(b *testing.B) {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/troupe-mq/troupe/wire"
@@ -103,6 +104,49 @@ func TestAppendTimesOfTailsShareWritesAndSurviveClose(t *testing.T) {
 		l, err := d.OpenLog(l.ref, l.Config())
 		must(t, err)
 		expectTimes("after the reopening")
+	})
+}
+
+// appendWithWaitingTime appends to a tail until an append time waits in memory.
+func appendWithWaitingTime(t *testing.T, l *Log) {
+	t.Helper()
+	for range 4 {
+		time.Sleep(stampInterval * 3 / 4)
+		_, _, err := l.AppendToTail(batch(1, 0, "a"), 0)
+		must(t, err)
+	}
+	synctest.Wait()
+	if len(l.activeSegment().stamps.waiting) == 0 {
+		t.Fatal("no append time waits")
+	}
+}
+
+func TestSyncerWritesNoAppendTimesToOfflineDirectory(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		l := d.logs[0]
+		appendWithWaitingTime(t, l)
+		want := len(l.readStamps(0, math.MaxInt64))
+		d.fail(io.ErrShortWrite)
+		d.syncer.request(l) // as the committer does after a failed frame
+		synctest.Wait()
+		if got := len(l.readStamps(0, math.MaxInt64)); got != want {
+			t.Errorf("entries in the file = %d, want still %d", got, want)
+		}
+	})
+}
+
+func TestAppendTimesOfDeletedLogDoNotReachNewLogOfSameName(t *testing.T) {
+	withInspected(t, func(t *testing.T, d inspected) {
+		old := d.logs[0]
+		appendWithWaitingTime(t, old)
+		must(t, d.DeleteLog(old))
+		l, err := d.OpenLog(old.ref, old.Config())
+		must(t, err)
+		appendBatch(t, l, batch(1, 0, "a"), 0)
+		old.flushStamps(old.activeSegment()) // the syncer has checked the log before its deletion
+		if got, err := os.ReadFile(l.file(0, appendedSuffix)); err != nil || len(got) != stampBytes {
+			t.Errorf("append times of the new log = %d bytes, %v; want only its own %d", len(got), err, stampBytes)
+		}
 	})
 }
 
