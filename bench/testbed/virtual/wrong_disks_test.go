@@ -126,7 +126,8 @@ func (s *scenario) wrongDisk() {
 	kept := "" // a directory whose right disk stays attached
 	if kind == "older" && s.Disks > 1 && len(s.shelf(b).former) == 0 && s.oneIn(2) {
 		kept = pick(s.rng, b.Config.Data...)
-		kind, wrong = "the right "+kept+" and older", maps.Clone(wrong)
+		kind = "the right " + kept + " and older"
+		wrong = maps.Clone(wrong)
 		wrong[kept] = right[kept]
 	}
 	s.note("%s starts with %s disks", b, kind)
