@@ -176,7 +176,15 @@ var plantedBugs = []plantedBug{
 		runBefore("journal/read.go", "return end, false", "return end, true"),
 	},
 	{"a missing ring counts as empty", "AllLogsShort/missing_ring", missedDoubt, neverTrue("journal/read.go", "case checkpoint.Exists()")},
-	{"an older ring counts as whole", "AllLogsShort/older_ring", missedDoubt, neverTrue("journal/read.go", "|| end < c.Head")},
+	{"an older ring counts as whole", "AllLogsShort/older_ring", missedDoubt, neverTrue("journal/read.go", "|| end < head")},
+	{
+		"a bad last frame counts as torn after a kill", "AllLogsShort/last_frame_after", missedDoubt,
+		runBefore("journal/ring.go", "return r.witnessHead(", "return nil"),
+	},
+	{
+		"the witness names a frame before its sync", "CrashAtAnyStep/small_and_large", brokenPromise,
+		runBefore("journal/ring.go", "f.header.seal(f.blocks)", "_ = r.witnessHead(f.End())"),
+	},
 	{"a missing checkpoint counts as no journal", "AllLogsShort/both_files_missing", missedDoubt, neverTrue("journal/read.go", "case missing")},
 	{"an older checkpoint is believed", "AllLogsShort/older_checkpoint", missedDoubt, neverTrue("journal/read.go", "case newestSerial > c.Serial")},
 	{"older copies of both files are believed", "AllLogsShort/both_files_older", missedDoubt, neverTrue("journal/read.go", "&& checkpoint.Serial < witnessed")},

@@ -22,6 +22,7 @@ func TestJournalDamageMakesAllLogsShort(t *testing.T) {
 		harmed("frame in the middle", func(w *world) { w.powerCut(); w.rotFrame(1) }),
 		harmed("frame in the middle after a kill", func(w *world) { w.kill(); w.rotFrame(1) }),
 		harmed("missing ring after a kill", func(w *world) { w.expectTails("a a"); w.kill(); w.lose(ringPath) }),
+		harmed("last frame after a kill", func(w *world) { w.kill(); w.rotFrame(3) }),
 		harmed("missing checkpoint after a kill", func(w *world) { w.kill(); w.lose(checkpointPath) }),
 		harmed("last frame below the saved head", func(w *world) { w.tick(); w.powerCut(); w.rotFrame(3) }),
 		harmed("frame in the middle on a full disk", func(w *world) {

@@ -41,16 +41,16 @@ func Open(fsys disk.FS, dir string, required bool) (*Reader, error) {
 		return nil, err
 	}
 	checkpoint, valid := parseCheckpoint(content)
-	r := &Reader{Checkpoint: checkpoint, Serial: max(checkpoint.Serial, witnessed), file: file}
+	r := &Reader{Checkpoint: checkpoint, Serial: max(checkpoint.Serial, witnessed.serial), file: file}
 	switch {
 	case missing && (required || r.HasRing()):
 		r.Damage = errors.New("the file " + CheckpointFile + " is missing")
 	case !missing && !valid:
 		r.Damage = errors.New("the file " + CheckpointFile + " is damaged")
-	case valid && checkpoint.Serial < witnessed:
+	case valid && checkpoint.Serial < witnessed.serial:
 		r.Damage = errOlderCheckpoint
 	case r.HasRing():
-		if err := r.checkRing(size); err != nil {
+		if err := r.checkRing(size, witnessed.durableHead(checkpoint)); err != nil {
 			return nil, errors.Join(err, r.Close())
 		}
 	case checkpoint.Exists():
@@ -70,8 +70,8 @@ func (r *Reader) Close() error {
 	return r.file.Close()
 }
 
-// checkRing finds the live frames, and compares the ring with the checkpoint.
-func (r *Reader) checkRing(size int64) error {
+// checkRing finds the live frames, and compares the ring with the checkpoint. The frames before head were durable.
+func (r *Reader) checkRing(size int64, head Position) error {
 	header := make([]byte, ringHeaderBytes)
 	if _, err := r.readAt(header, 0); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (r *Reader) checkRing(size int64) error {
 		r.Damage = errors.New("the file " + RingFile + " has a damaged header, or does not belong to its checkpoint")
 	case size < BlockBytes+c.Bytes:
 		r.Damage = errors.New("the end of the file " + RingFile + " is missing")
-	case !last || end < c.Head:
+	case !last || end < head:
 		r.Damage = fmt.Errorf("the file %s is damaged, or an older copy: it has no valid frame at byte %d", RingFile, BlockBytes+int64(end)%c.Bytes)
 	}
 	return nil
