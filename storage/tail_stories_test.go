@@ -146,6 +146,7 @@ var tailStories = []story{
 		w.fillDisk()
 		w.expectTails("a a b")
 		w.expectReadable("a")
+		w.expectReadable("b")
 		w.expect(w.play(func(w *world) { w.small("a") }) != nil, "append on a full disk succeeded")
 		w.freeDisk()
 		w.expectTails("")

@@ -337,7 +337,8 @@ func verifyPath(path, metadata string) (damages []disk.Damage, err error) {
 
 func printOnlyInJournal(out io.Writer, path string) error {
 	for _, r := range storage.InspectJournal(disk.OSFS{}, path).OnlyInJournal() {
-		if _, err := fmt.Fprintf(out, "%s: offsets %d to %d are only in the journal, until the broker writes them or starts again\n", r.Segment, r.First, r.Last); err != nil {
+		_, err := fmt.Fprintf(out, "%s: offsets %d to %d are only in the journal, until the broker writes them or starts again\n", r.Segment, r.First, r.Last)
+		if err != nil {
 			return err
 		}
 	}
