@@ -187,7 +187,7 @@ var plantedBugs = []plantedBug{
 	},
 	{"a missing checkpoint counts as no journal", "AllLogsShort/both_files_missing", missedDoubt, neverTrue("journal/read.go", "case missing")},
 	{"an older checkpoint is believed", "AllLogsShort/older_checkpoint", missedDoubt, neverTrue("journal/read.go", "case newestSerial > c.Serial")},
-	{"older copies of both files are believed", "AllLogsShort/both_files_older", missedDoubt, neverTrue("journal/read.go", "&& checkpoint.Serial < witnessed")},
+	{"older copies of both files are believed", "AllLogsShort/both_files_from", missedDoubt, neverTrue("journal/read.go", "&& checkpoint.Serial < witnessed")},
 	{
 		"a second crash forgets the doubt", "AllLogsShort/missing_ring", missedDoubt,
 		replaceText("journal_replay.go", "disk.Durably", "!BUG"),

@@ -50,6 +50,7 @@ func TestJournalDamageMakesAllLogsShort(t *testing.T) {
 			w.lose("data/.serial")
 		})),
 		harmed("both files older", goesBack(ringPath, goesBack(checkpointPath, func(w *world) { w.journaled("c"); w.tick() }))),
+		harmed("both files from before a truncation", goesBack(ringPath, goesBack(checkpointPath, func(w *world) { w.truncate("a", 2) }))),
 		harmed("checkpoint of an earlier journal", goesBack(checkpointPath, nextJournal)),
 		harmed("checkpoint from between two journals", func(w *world) {
 			w.trim()
